@@ -80,7 +80,9 @@ func runUnder(ctx context.Context, names []Name, fn func(context.Context) error)
 	returned := false
 	defer func() {
 		cancel(nil)
-		err = finishAll(calls, returned, err)
+		if err = finishAll(calls, returned, err); ran {
+			calls[len(calls)-1].noteEnd(err)
+		}
 	}()
 	for _, n := range names {
 		c, err := acquire(ctx, n, n.waits(), together)

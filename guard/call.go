@@ -21,6 +21,7 @@ type call struct {
 	began time.Time
 	wait  time.Duration // for the holder to leave; -1: no limit, 0: not at all
 	plan  *plan
+	outer *call        // the call in whose work this one was made; may be nil
 	seen  *seen        // nil without observers
 	term  *renew.Lease // has a lock of its own
 	own   renew.Lease  // is the first term
@@ -42,8 +43,9 @@ type call struct {
 	attempts int32
 	nth      int32 // holder of the grant in this process, from 0
 
-	coolDown *coolDown // nil for none
-	writes   *writes   // nil before the first one
+	coolDown *coolDown        // nil for none
+	writes   *writes          // nil before the first one
+	inner    map[string]error // the calls inside the work that were cut short, by name
 
 	lease  Lease
 	first  fence.Token   // the token of the first holder
@@ -54,6 +56,8 @@ type call struct {
 	lost   *LostError
 	again  bool // the lease was lost before the work could begin
 	stale  bool // a storage refused the token
+
+	aborted *LostError // Shutdown has cancelled the work with this cause, while the lease still stands.
 }
 
 // token is c's own; a grant has one for each of its holders.
@@ -69,7 +73,7 @@ func acquire(ctx context.Context, n Name, wait time.Duration, p *plan) (*call, e
 	if n.guard == nil {
 		return nil, n.check()
 	}
-	c := &call{guard: n.guard, name: n.name, ctx: ctx, began: time.Now(), wait: wait, plan: p}
+	c := &call{guard: n.guard, name: n.name, ctx: ctx, began: time.Now(), wait: wait, plan: p, outer: enclosing(ctx)}
 	defer c.giveUp()
 	c.observe()
 	err := n.check()
@@ -84,6 +88,7 @@ func acquire(ctx context.Context, n Name, wait time.Duration, p *plan) (*call, e
 		err = c.take()
 	}
 	if err != nil {
+		c.outer.noteInner(c.name, err)
 		c.tellRefused(err)
 		return nil, err
 	}
@@ -185,8 +190,6 @@ func (c *call) await() error {
 			why = func() error { return c.over(c.line.told(c)) }
 		case <-limit:
 			why = func() error { return c.over(c.line.told(c)) }
-		case <-g.closed:
-			why = func() error { return &endedError{c.name, []error{ErrClosed}} }
 		}
 		g.mu.Lock()
 		if c.place == nil { // its turn has come, perhaps in the very moment in which it gives up

@@ -18,20 +18,22 @@ func (n Name) With(opts ...Option) Name {
 }
 
 // Describe returns what an [Observer] would learn about a call for n, without a request to the
-// store. It returns [ErrInvalid] for a bad name or option, and [ErrClosed] after Close.
+// store. It returns [ErrInvalid] for a bad name or option, and [ErrClosed] once the Guard accepts no
+// call at all: after Close, or when Shutdown has ended.
 func (n Name) Describe() (Call, error) {
 	if err := n.check(); err != nil {
 		return Call{}, err
 	}
-	select {
-	case <-n.guard.closed:
+	n.guard.mu.Lock()
+	defer n.guard.mu.Unlock()
+	if n.guard.stage == sealed {
 		return Call{}, ErrClosed
-	default:
-		return n.guard.describe(n.name, time.Now()), nil
 	}
+	return n.guard.describe(n.name, time.Now()), nil
 }
 
-// Closed returns a channel that is closed once [Guard.Close] has been called; nil for a bad name.
+// Closed returns a channel that is closed once [Guard.Close] or [Guard.Shutdown] has been called;
+// nil for a bad name.
 func (n Name) Closed() <-chan struct{} {
 	if n.check() != nil {
 		return nil
@@ -49,7 +51,9 @@ func LoadSaved(ctx context.Context, n Name) (Saved, error) {
 	if err := n.check(); err != nil {
 		return Saved{}, err
 	}
-	return load(ctx, n)
+	saved, err := load(ctx, n)
+	enclosing(ctx).noteInner(valueOf+n.name, err)
+	return saved, err
 }
 
 // ReadOnly returns a context under which [Save] and [Delete] of n return [ErrInvalid]. Work that

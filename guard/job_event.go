@@ -3,6 +3,7 @@ package guard
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 )
 
@@ -21,7 +22,7 @@ const (
 	JobBegan     JobKind = "began"     // The job's function is about to be called.
 	JobSucceeded JobKind = "succeeded" // It returned nil.
 	JobFailed    JobKind = "failed"    // It returned an error, panicked or reached MaxHold; Err is set.
-	JobDied      JobKind = "dead"      // Its process died, lost the lock or was shut down; Err is set.
+	JobDied      JobKind = "dead"      // It was interrupted, see Classify, or its process died; Err is set.
 	JobMissed    JobKind = "missed"    // Due times were left out; Missed is set, and Due is the last one.
 
 	JobChecked JobKind = "checked" // The record was read or written; Next and LastSuccess are set.
@@ -42,26 +43,32 @@ type JobEvent struct {
 	LastSuccess time.Time // when the last successful run ended, on any replica; zero if none has
 }
 
-// ReportJob fills in e.Call and passes e to each observer of n that is a [JobObserver]. If there is
-// none, a [JobBlocked] goes to the default logger, so that no job stops silently.
+// ReportJob fills in e.Call and passes e to each observer of n that is a [JobObserver]. Bad news that has
+// not reached a [Log] that way, directly or through an observer that wraps one, goes to the default
+// logger, so that no job fails or stops silently.
 func ReportJob(ctx context.Context, n Name, e JobEvent) {
 	if n.check() != nil {
 		return
 	}
 	e.Call = n.guard.describe(n.name, time.Now())
-	heard := false
+	var logged atomic.Bool
+	ctx = context.WithValue(ctx, loggedKey{}, &logged)
 	for _, o := range n.guard.policy.observers {
 		if o, ok := o.(JobObserver); ok {
-			heard = true
 			contain("an observer", func() { o.Job(ctx, e) })
 		}
 	}
-	if !heard && e.Kind == JobBlocked {
-		new(logger).Job(ctx, e)
+	if trouble := e.Err != nil || e.Kind == JobMissed; trouble && !logged.Load() {
+		contain("the default logger", func() { new(logger).Job(ctx, e) })
 	}
 }
 
+type loggedKey struct{}
+
 func (l *logger) Job(ctx context.Context, e JobEvent) {
+	if logged, ok := ctx.Value(loggedKey{}).(*atomic.Bool); ok {
+		logged.Store(true)
+	}
 	level, msg := slog.LevelWarn, "job "+string(e.Kind)
 	switch e.Kind {
 	case JobChecked, JobStopped:

@@ -7,7 +7,7 @@ import (
 )
 
 // A leader waits for its release, which may be the first to show that the term was lost.
-var leading = &plan{ownLease: true, ownLabel: true}
+var leading = &plan{ownLease: true, ownLabel: true, endless: true}
 
 // Lead waits until this process is the leader, and runs fn. Call it on every replica. The
 // context that fn gets ends when leadership is lost; once fn has returned Lead waits for its
@@ -21,8 +21,9 @@ var leading = &plan{ownLease: true, ownLabel: true}
 // at once an error that does not go away by waiting, such as [ErrClosed] or a password that the
 // store refuses.
 //
-// A process that ends should call [Guard.Close] after Lead. Otherwise the store takes it for
-// somebody who still waits, for a second.
+// [Guard.Shutdown] cancels fn's context with the cause ErrClosed, and Lead then returns that, joined
+// with fn's error. A process that ends without Shutdown should call [Guard.Close] after Lead.
+// Otherwise the store takes it for somebody who still waits, for a second.
 func Lead(ctx context.Context, n Name, fn func(context.Context) error) error {
 	if fn == nil {
 		return invalid("Lead: the function is nil")
@@ -35,6 +36,9 @@ func Lead(ctx context.Context, n Name, fn func(context.Context) error) error {
 		err := do(ctx, n, -1, leading, func(term context.Context) error {
 			own = fn(term)
 			stood = Holds(term, n)
+			if ctx.Err() == nil && errors.Is(context.Cause(term), ErrClosed) && !errors.Is(own, ErrClosed) {
+				own = errors.Join(own, ErrClosed) // The leader has not resigned, whatever fn returns.
+			}
 			return own
 		})
 		lost, failed := errors.Is(err, ErrLost), own != nil && !errors.Is(own, ErrLost)

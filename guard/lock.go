@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -92,6 +93,7 @@ func (l *Lock) Release() error {
 	if l.released.CompareAndSwap(false, true) {
 		defer l.over.Done()
 		l.err = l.call.finish(nil)
+		l.call.noteEnd(cmp.Or(l.err, l.call.innerCause())) // The work's own result is unknown here.
 		return l.err
 	}
 	l.over.Wait()

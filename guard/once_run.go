@@ -84,6 +84,7 @@ func (o *once) attempt(c *call, fn func(context.Context) error) (ran bool, err e
 		return r.execute(ctx, fn)
 	})
 	if r.stood { // A loss while the outcome was being recorded does not concern the work.
+		c.noteEnd(r.result)
 		return true, r.result
 	}
 	return ran, err
@@ -166,13 +167,13 @@ var errPanicked = errors.New("the function panicked or called runtime.Goexit")
 
 // execute calls fn and records what becomes of it.
 func (r *runner) execute(ctx context.Context, fn func(context.Context) error) (err error) {
-	c, values := r.call, context.WithoutCancel(ctx)
-	beating, stop := context.WithCancel(values)
+	c := r.call
+	beating, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var heart sync.WaitGroup
 	defer func() {
 		stop()
 		heart.Wait()
-		r.conclude(values, err)
+		r.conclude(ctx, err)
 	}()
 	r.run.State, err = runs.Running, errPanicked
 	heart.Go(func() {
@@ -187,23 +188,24 @@ func (r *runner) execute(ctx context.Context, fn func(context.Context) error) (e
 // conclude records the outcome. If the store does not take it in time, the run is shown as dead.
 func (r *runner) conclude(ctx context.Context, err error) {
 	c := r.call
-	r.run.State, r.run.Ended = runs.Succeeded, r.earlier.storeTime(time.Now())
+	r.run.Ended = r.earlier.storeTime(time.Now())
 	if c.limit != nil {
 		c.limit.Stop()
 	}
-	valid, returned := c.term.Valid(), time.Now()
+	valid, returned := c.term.Valid() && !c.wasAborted(), time.Now()
 	if r.result = err; err == nil && !valid {
 		err = c.lostError()
 	}
-	if err != nil {
-		r.run.State, r.run.Error = runs.Failed, fmt.Sprint(err) // Unlike Error, it survives a typed nil.
-		c.tell(Event{Kind: RunFailed, Token: c.token(), Err: err})
+	verdict := Classify(ctx, err)
+	if r.run.State = runs.StateOf(verdict); err != nil {
+		r.run.Error = fmt.Sprint(err) // Unlike Error, it survives a typed nil.
+		c.tell(Event{Kind: RunFailed, Token: c.token(), Err: err, Verdict: verdict})
 	}
 	limit := c.guard.attemptLimit(max(releaseIn, c.guard.policy.releaseWithin))
 	if !r.proven && valid && c.ctx.Err() == nil { // With only a claim, others would get errors for the whole cool-down.
 		limit = max(limit, min(downFor, time.Until(c.term.Until())))
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
 	// A prompt ErrLost reveals a loss during the work. A late one may be that of a lease that has run
 	// out since, or that the next caller has ended because it saw this outcome.

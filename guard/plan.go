@@ -20,6 +20,7 @@ type plan struct {
 	ownLabel bool             // The call does not inherit a request with another label.
 	settles  func(State) bool // It reports whether a refusal is all that the caller needs.
 	group    *group           // The call shares its work with these.
+	endless  bool             // The work does not end by itself, so Shutdown cancels it at once.
 	tagged   bool             // Others can recognize the lease, see traceTag.
 }
 

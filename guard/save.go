@@ -81,7 +81,9 @@ func write(ctx context.Context, n Name, text string, keep time.Duration) error {
 	case !c.term.Valid():
 		return c.lostError()
 	}
-	return c.save(ctx, text, keep)
+	err := c.save(ctx, text, keep)
+	enclosing(ctx).noteInner(writeTo+n.name, err)
+	return err
 }
 
 // save writes under c's lease, and repeats the request with the same version until it is answered.

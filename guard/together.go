@@ -74,7 +74,7 @@ func (l *line) askTogether(ctx context.Context, requests []Request) {
 // admitFirst gives a permit to the first call, which keeps the order of arrival. Guard.mu is held.
 func (l *line) admitFirst(r Request, g grant) bool {
 	c := l.first()
-	if c == nil || l.core.idle != nil || g.lease.Places == 0 || g.term.Over() {
+	if c == nil || g.lease.Places == 0 || g.term.Over() {
 		return false
 	}
 	if r.Queue = c.queues(); !c.wants(r) {

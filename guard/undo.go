@@ -11,7 +11,7 @@ const (
 	undoers    = 16               // at a time, while the store answers; one finds out when it does again
 	undoMost   = 10_000           // leases in the list; others end by themselves
 	undoAnswer = time.Second      // without an answer the request is repeated
-	undoClosed = 2 * time.Second  // after Close nobody waits longer than this
+	undoClosed = 2 * time.Second  // After Close a silent store is given this long.
 	lateFor    = 15 * time.Minute // a kernel sends what a dead link swallowed again for about so long
 )
 
@@ -31,7 +31,7 @@ func (g *core) undoLocked(l Lease, since time.Time) {
 	if l.Token == 0 {
 		u.until = now.Add(max(l.TTL, lateFor))
 	}
-	if len(g.undos) >= undoMost {
+	if len(g.undos) >= undoMost && g.stage == serving { // Afterwards the leases that are held bound the list.
 		if len(g.left) < undoMost {
 			g.left = append(g.left, g.undos[0].lease.Name)
 		}
@@ -65,8 +65,8 @@ func (g *core) undoAll() {
 		u := g.undos[last]
 		g.undos = g.undos[:last]
 		by := u.until
-		if g.idle != nil {
-			closed := slices.MaxFunc([]time.Time{u.since, g.closedAt}, time.Time.Compare).Add(undoClosed)
+		if g.stage == sealed || g.stage == draining && len(g.working) == 0 {
+			closed := slices.MaxFunc([]time.Time{u.since, g.answered}, time.Time.Compare).Add(g.attemptLimit(undoClosed))
 			by = slices.MinFunc([]time.Time{by, closed}, time.Time.Compare)
 		}
 		if !time.Now().Before(by) {
@@ -98,9 +98,12 @@ func (g *core) undoAll() {
 	}
 }
 
-// noteLocked remembers a lease for Close whose release failed for good, as on a client that was
-// closed.
+// noteLocked takes the final answer to a release. Close needs to know that the store still answers,
+// and which releases have failed for good, as on a client that was closed.
 func (g *core) noteLocked(l Lease, err error) {
+	if g.stage != serving {
+		g.answered = time.Now()
+	}
 	if err != nil && !errors.Is(err, ErrLost) && l.Token != 0 && len(g.stuck) < undoMost {
 		g.stuck = append(g.stuck, undo{lease: l, until: l.Until})
 	}

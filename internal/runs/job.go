@@ -26,7 +26,10 @@ type Cursor struct {
 type Open struct {
 	Due      time.Time `json:"due"`
 	Began    time.Time `json:"began"`             // the first attempt
-	At       time.Time `json:"retry_at,omitzero"` // zero after an interruption, which is repeated at once
+	At       time.Time `json:"retry_at,omitzero"` // zero if an interruption is to be repeated at once
 	Attempts int       `json:"attempts"`
 	Failures int       `json:"failures,omitempty"` // The other attempts were interrupted.
+
+	Stops  int  `json:"stops,omitempty"`  // Of those, the orderly stops that do not count against the limit.
+	Repeat bool `json:"repeat,omitempty"` // At ends the pause after an interruption, and is no retry of a failure.
 }

@@ -25,9 +25,17 @@ const (
 	Running   State = "running"
 	Succeeded State = "succeeded"
 	Failed    State = "failed"
-	Dead      State = "dead"   // The holder stopped reporting before it recorded an outcome.
+	Dead      State = "dead"   // The run was interrupted, or its holder stopped reporting.
 	Missed    State = "missed" // The entry stands for due times that were left out.
 )
+
+// StateOf returns the state that a guard.Verdict is stored as.
+func StateOf[Verdict ~string](v Verdict) State {
+	if v == "interrupted" {
+		return Dead
+	}
+	return State(v)
+}
 
 // Record is the history of one job.
 type Record struct { //nolint:recvcheck // Only Add changes it, and With relies on its copy.
@@ -52,6 +60,7 @@ type Run struct {
 	Attempt  int       `json:"attempt,omitempty"`
 	Manual   bool      `json:"manual,omitempty"`
 	Overran  bool      `json:"overran,omitempty"`         // MaxHold is about to end the lease.
+	Stopped  bool      `json:"stopped,omitempty"`         // An orderly stop has interrupted it, or is about to.
 	Missed   int       `json:"missed,omitempty"`          // how many due times from FirstDue to Due
 	AtLeast  bool      `json:"missed_at_least,omitempty"` // There were too many to count.
 	FirstDue time.Time `json:"first_due,omitzero"`
@@ -105,6 +114,9 @@ func Shorten(text string) string {
 
 // Begun reports whether it is certain that the job's function was called.
 func (r Run) Begun() bool { return r.State != "" && r.State != Claimed }
+
+// Vanished reports whether the holder stopped reporting, as opposed to recording an interruption.
+func (r Run) Vanished() bool { return r.State == Dead && r.Ended.IsZero() }
 
 // StateAt returns the state to show at that time. A holder cannot record its own death.
 func (r Run) StateAt(now time.Time) State {

@@ -97,6 +97,8 @@ func (l *loss) why() string {
 		return "taken away by an operator"
 	case guard.LostNotStored:
 		return "the store did not confirm the result"
+	case guard.LostShutdown:
+		return "a shutdown ran out of time"
 	}
 	return "not known"
 }

@@ -68,7 +68,7 @@ func localRun(saved guard.Saved) *runs.Run {
 // failedRun describes a RunFailed event, so that a failure in this process shows without a store.
 func (c *call) failedRun(e guard.Event) *runs.Run {
 	const maxError = 256 // bytes, as in the store's record
-	run := &runs.Run{State: runs.Failed, Token: e.Token, Holder: e.Label, Began: c.granted, Ended: e.At}
+	run := &runs.Run{State: runs.StateOf(cmp.Or(e.Verdict, guard.Failed)), Token: e.Token, Holder: e.Label, Began: c.granted, Ended: e.At}
 	if e.Err != nil && !c.page.hide { // The text may contain the name.
 		text := e.Err.Error()
 		run.Error = strings.Clone(strings.ToValidUTF8(text[:min(len(text), maxError)], "?"))
@@ -87,7 +87,7 @@ func (r *record) lastRun(l *lock, a answer) *runs.Run {
 
 // currentRun returns the last run, or nil if the present holder contradicts it.
 func (l *seen) currentRun() *runs.Run {
-	if g := l.holder; l.run == nil || g != nil && (l.run.Precedes(g.token) || g.here && l.run.State == runs.Dead) {
+	if g := l.holder; l.run == nil || g != nil && (l.run.Precedes(g.token) || g.here && l.run.Vanished()) {
 		return nil
 	}
 	return l.run
@@ -97,7 +97,7 @@ func (l *seen) currentRun() *runs.Run {
 func runSummary(run *runs.Run, now time.Time) string {
 	switch {
 	case run == nil:
-	case run.State == runs.Dead:
+	case run.Vanished():
 		return "dead on " + visible(run.Holder)
 	case !run.Ended.IsZero():
 		return visible(string(run.State)) + " " + brief(now.Sub(run.Ended)) + " ago on " + visible(run.Holder)
@@ -111,7 +111,7 @@ func (st *story) addRun(run *runs.Run, now time.Time) {
 		return
 	}
 	outcome := fact{What: "Last run", Is: visible(string(run.State)), More: visible(run.Error)}
-	if run.State == runs.Dead {
+	if run.Vanished() {
 		outcome.More = "it stopped reporting before it recorded an outcome"
 	}
 	took := fact{What: "Took", Is: "Not known"}

@@ -3,8 +3,6 @@ package lockpage
 import (
 	"strings"
 	"time"
-
-	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 // tellOne is the story of the page of one lock.
@@ -47,7 +45,7 @@ func (l *seen) lead(now time.Time) []word {
 	switch run := l.currentRun(); {
 	case other != "":
 		words = say(strings.ToUpper(other[:1]) + other[1:] + ".")
-	case run != nil && run.State == runs.Dead:
+	case run != nil && run.Vanished():
 		words = say("Reserved by a run on * that has stopped reporting.", by)
 	case l.holder.since.IsZero():
 		words = say("Held by *; the store does not report since when.", by)

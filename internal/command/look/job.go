@@ -77,7 +77,7 @@ func (c *command) loadJob(ctx context.Context, name string) (guard.Saved, *job.I
 	return saved, &info, nil
 }
 
-func (r *lastRun) dead() bool { return r != nil && r.State == runs.Dead }
+func (r *lastRun) dead() bool { return r != nil && r.State == runs.Dead && r.Ended == nil }
 
 // summary says how the run went and where. It is empty for nil.
 func (r *lastRun) summary() string {

@@ -1,0 +1,252 @@
+package guard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Close closes g and all Guards that were made of the same [New]. It refuses new calls and
+// ends waiting ones, both with [ErrClosed], also inside running work. It waits until that work has
+// ended and released its locks. It cancels nothing, not even a leader's term: to stop a service,
+// use [Guard.Shutdown]. It goes on releasing until the store has been silent for 2 s.
+//
+// It returns nil once nothing is left. It returns an [ErrUnavailable] that lists the
+// names that the store may still have, each for its TTL at most. If ctx ends first
+// the error matches ctx's cause and lists the names that are still held; their leases
+// are renewed until the work ends. Close may be called again.
+func (g *Guard) Close(ctx context.Context) error {
+	g.mu.Lock()
+	g.refuseLocked(sealed)
+	g.mu.Unlock()
+	if g.awaitIdle(ctx) {
+		return g.leftError("close")
+	}
+	return g.heldError(ctx)
+}
+
+// Shutdown stops g and all Guards that were made of the same [New], and lets running work finish.
+// It refuses new calls and ends waiting ones with [ErrClosed], except for calls with the context of
+// running work, which may go on taking locks. It cancels the terms of [Lead], and job.Run returns
+// after the run in progress. Once all locks are released it returns as [Guard.Close] does.
+//
+// If ctx ends first, Shutdown cancels the work with a [*LostError] of reason shutdown, which matches
+// both [ErrLost] and ErrClosed, and refuses all calls. Each lock is released as soon as its work has
+// returned. Shutdown waits for that for 2 s, or three round trips if that is longer, so leave this
+// much time before the process is killed. Work that ignores its context never loses its lock to a
+// release: renewal stops, and the name is free after one TTL at the latest. The error then matches
+// ctx's cause and lists the names.
+//
+// Shutdown may be called again, and before or after Close. Do not call it from work under g, which
+// it would wait for.
+func (g *Guard) Shutdown(ctx context.Context) error {
+	g.mu.Lock()
+	g.refuseLocked(draining)
+	for c := range g.working {
+		if c.plan.endless {
+			c.cancel(ErrClosed)
+		}
+	}
+	g.mu.Unlock()
+	idle := g.awaitIdle(ctx)
+	cancelled := g.cancelWork()
+	if !idle {
+		grace, stop := context.WithTimeout(context.WithoutCancel(ctx), g.attemptLimit(undoClosed))
+		defer stop()
+		idle = g.awaitIdle(grace)
+	}
+	var notes []string
+	if len(cancelled) > 0 {
+		notes = append(notes, "cancelled the work under "+listNames(cancelled))
+	}
+	if deaf := g.stopRenewing(); len(deaf) > 0 {
+		notes = append(notes, "work goes on under "+listNames(deaf)+", which may stay taken for their TTL")
+	} else if !idle {
+		notes = append(notes, "the last answers of the store are on their way")
+	}
+	if notes == nil {
+		return g.leftError("shutdown")
+	}
+	return errors.Join(fmt.Errorf("guard: shutdown: %w: %s", context.Cause(ctx), strings.Join(notes, "; ")), g.leftError("shutdown"))
+}
+
+// Track makes work that holds no lock, or not all the time, count as running work of g until done is
+// called. [Guard.Shutdown] then waits for it, lets it take locks with the returned context and
+// cancels that context in the end, and [Cause] knows of the calls inside it. Track returns
+// [ErrClosed] where [Do] would.
+func (g *Guard) Track(ctx context.Context) (_ context.Context, done func(), _ error) {
+	if err := g.Err(); err != nil {
+		return nil, nil, err
+	}
+	c := &call{guard: g, ctx: ctx, outer: enclosing(ctx), plan: plainLock}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if c.barred() {
+		return nil, nil, ErrClosed
+	}
+	c.work, c.cancel = context.WithCancelCause(ctx)
+	g.working[c] = struct{}{}
+	g.busy++
+	return (*work)(c), func() {
+		if err := c.innerCause(); err != nil {
+			c.outer.noteInner(unnamed, err)
+		}
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if !c.done {
+			c.done = true
+			c.cancel(nil)
+			delete(g.working, c)
+			g.leaveLocked()
+		}
+	}, nil
+}
+
+// stage says which calls a Guard accepts. It only rises.
+type stage int8
+
+const (
+	serving  stage = iota // It accepts all calls.
+	draining              // It accepts those inside running work.
+	sealed                // It accepts none.
+)
+
+// barred reports whether c may no longer wait or begin. Guard.mu is held.
+func (c *call) barred() bool {
+	g := c.guard.core
+	if g.stage != draining || c.plan.endless {
+		return g.stage != serving
+	}
+	for outer := c.outer; outer != nil; outer = outer.outer {
+		if outer.guard.core == g && !outer.done {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *call) closedError() error { return &endedError{c.name, []error{ErrClosed}} }
+
+// refuseLocked raises the stage, and ends the waits of the calls that it bars.
+func (g *core) refuseLocked(s stage) {
+	if g.stage == serving {
+		g.idle, g.answered = make(chan struct{}), time.Now()
+		g.end()
+		if g.busy == 0 {
+			close(g.idle)
+		}
+	}
+	g.stage = max(g.stage, s)
+	for _, l := range g.lines {
+		if q := l.inquiry; q != nil && q.opener != nil && q.opener.barred() {
+			q.opener.cancel(ErrClosed)
+		}
+		for e := l.waiting.Front(); e != nil; {
+			c := e.Value.(*call)
+			if e = e.Next(); c.barred() {
+				l.remove(c)
+				c.err = c.closedError()
+				c.wake()
+			}
+		}
+	}
+}
+
+// awaitIdle reports whether all calls and releases have ended, at the latest when ctx does.
+func (g *core) awaitIdle(ctx context.Context) bool {
+	select {
+	case <-g.idle:
+	case <-ctx.Done():
+	}
+	select {
+	case <-g.idle:
+		return true
+	default:
+		return false
+	}
+}
+
+// cancelWork seals the Guard, cancels the work that still runs, and returns the names that it holds.
+// The leases stand until the work returns, so that it can still save how it has ended.
+func (g *core) cancelWork() (names []string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.refuseLocked(sealed)
+	for c := range g.working {
+		if c.done {
+			continue
+		}
+		c.aborted = cmp.Or(c.aborted, &LostError{Name: c.name, Token: c.token(), Reason: LostShutdown})
+		if c.cancel(c.aborted); c.term != nil {
+			names = append(names, c.name)
+		}
+	}
+	return names
+}
+
+func (c *call) wasAborted() bool {
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	return c.aborted != nil
+}
+
+// stopRenewing lets the leases of running work expire, as MaxHold does, and returns their names.
+func (g *core) stopRenewing() (names []string) {
+	g.mu.Lock()
+	calls := slices.DeleteFunc(slices.Collect(maps.Keys(g.working)), func(c *call) bool { return c.done || c.term == nil })
+	g.mu.Unlock()
+	for _, c := range calls {
+		c.lose(c.term, LostShutdown, nil)
+		c.term.Drop()
+		names = append(names, c.name)
+	}
+	return names
+}
+
+// listNames quotes the first ten of names, which it sorts.
+func listNames(names []string) string {
+	const most = 10
+	slices.Sort(names)
+	if names = slices.Compact(slices.Clone(names)); len(names) > most {
+		return fmt.Sprintf("%q and %d more", names[:most], len(names)-most)
+	}
+	return fmt.Sprintf("%q", names)
+}
+
+func (g *core) leftError(verb string) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, u := range g.stuck {
+		if time.Now().Before(u.until) {
+			g.left = append(g.left, u.lease.Name)
+		}
+	}
+	g.stuck = nil
+	if len(g.left) == 0 {
+		return nil
+	}
+	return fmt.Errorf("guard: %s: %w; these names may stay taken for their TTL: %s", verb, ErrUnavailable, listNames(g.left))
+}
+
+func (g *core) heldError(ctx context.Context) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var held []string
+	for c := range g.working {
+		if c.term == nil { // It is tracked work without a lock.
+			continue
+		}
+		since := time.Since(c.began) - c.waited
+		held = append(held, fmt.Sprintf("\n\t%s held with token %d for %v", c.name, c.token(), since.Round(time.Millisecond)))
+	}
+	if len(held) == 0 {
+		return fmt.Errorf("guard: close: %w: the last answers of the store are on their way", context.Cause(ctx))
+	}
+	slices.Sort(held)
+	return fmt.Errorf("guard: close: %w: %d names still held%s", context.Cause(ctx), len(held), strings.Join(held, ""))
+}
