@@ -75,50 +75,77 @@ func (r *replica) attempt(ctx context.Context, d decision, manual bool, overrun 
 	r.committed(ctx, begun, d.closed)
 	r.report(ctx, run, nil)
 
-	err := r.call(ctx, begun, overrun)
-	state := stateAfter(ctx, err)
-	if state != runs.Succeeded && ctx.Err() != nil && !errors.Is(err, context.Cause(ctx)) {
-		err = fmt.Errorf("%w: %w", context.Cause(ctx), err)
-	}
-	opts := r.options
-	if overran(ctx) {
-		opts.retry = nil
-	}
-	ended := opts.ended(begun, d.run, state, err, r.clock.now())
+	o := r.call(ctx, begun, d.run, overrun)
+	ended := r.ended(begun, d.run, o, r.clock.now())
 	if unsaved := r.persist(ctx, ended, nil); unsaved != nil {
 		r.unsaved = &amendment{run.Token, ended, ended.Runs[:1]}
-		return result{ran: true, runErr: err, err: fmt.Errorf("job: the outcome of %q is not recorded: %w", r.name, unsaved)}
+		unsaved = fmt.Errorf("job: the outcome of %q is not recorded: %w", r.name, unsaved)
+		if o.err != nil && !overran(ctx) && !o.stopped { // No other replica can report this error and its stack.
+			guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobBlocked, Err: errors.Join(unsaved, o.err)})
+		}
+		return result{ran: true, runErr: o.err, err: unsaved}
 	}
-	r.report(ctx, ended.Last(), err)
-	return result{ran: true, runErr: err, record: ended}
+	r.report(ctx, ended.Last(), o.err)
+	return result{ran: true, runErr: o.err, record: ended}
 }
 
-// call runs the job's function on a goroutine of its own, which a panic or Goexit may end.
-func (r *replica) call(ctx context.Context, begun record, overrun <-chan time.Time) error {
-	done := make(chan error, 1)
+// call runs the job's function on a goroutine of its own, which a panic or Goexit may end. Meanwhile
+// it saves what the next holder has to know if no outcome follows: nothing can be saved once MaxHold
+// has ended the lease, and a process that is stopping may be killed at any moment.
+func (r *replica) call(ctx context.Context, noted record, open runs.Open, overrun <-chan time.Time) outcome {
+	running, returned := context.WithCancel(context.WithoutCancel(ctx))
+	defer returned()
+	due, done := r.local(noted.Last().Due), make(chan outcome, 1)
 	go func() {
 		err := errors.New("the function called runtime.Goexit")
 		defer func() {
 			if p := recover(); p != nil {
 				err = fmt.Errorf("panic: %v%s%s", p, stackHeading, debug.Stack())
 			}
-			done <- err
+			done <- r.judge(ctx, err)
+			returned()
 		}()
-		err = r.fn(guard.ReadOnly(ctx, r.name), r.local(begun.Last().Due))
+		err = r.fn(guard.ReadOnly(ctx, r.name), due)
 	}()
+	for closed, cancelled := r.name.Closed(), r.caller.Done(); ; {
+		select {
+		case o := <-done:
+			return o
+		case <-overrun:
+			noted = overrunning(noted)
+			_ = noted.save(ctx, r.name) // The outcome follows if the lease lasts.
+			continue
+		case <-closed:
+			closed = nil
+		case <-cancelled:
+			cancelled = nil
+		}
+		if r.stopped() && !noted.Last().Stopped {
+			noted = r.stopping(noted, open, r.clock.now())
+			_ = noted.save(running, r.name) // Without the note a kill counts against the limit.
+		}
+	}
+}
+
+// judge gathers the facts at the moment when the job's function has returned err.
+func (r *replica) judge(ctx context.Context, err error) outcome {
+	o := outcome{verdict: guard.Classify(ctx, err), err: err, stopped: r.stopped(), intact: ctx.Err() == nil, pause: min(r.about.TTL, patience)}
+	if cause := guard.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) {
+		o.err = fmt.Errorf("%w: %w", cause, err)
+	}
+	return o
+}
+
+// stopped reports whether this replica is in an orderly stop. A deadline is none, and neither is
+// the loss of a lock around the job.
+func (r *replica) stopped() bool {
 	select {
-	case err := <-done:
-		return err
-	case <-overrun:
+	case <-r.name.Closed():
+		return true
+	default:
 	}
-	// Nothing can be saved once MaxHold has ended the lease. Without this note the next holder would
-	// take the run for interrupted, and repeat it.
-	noted := begun.clone()
-	if noted.Runs[0].Overran = true; !noted.Last().Manual {
-		noted.Job.Open = runs.Open{}
-	}
-	_ = noted.save(ctx, r.name)
-	return <-done
+	cause := context.Cause(r.caller)
+	return errors.Is(r.caller.Err(), context.Canceled) && (!errors.Is(cause, guard.ErrLost) || errors.Is(cause, guard.ErrClosed))
 }
 
 const stackHeading = "\n\nstack:\n"
@@ -130,17 +157,6 @@ func errorText(err error) string {
 	}
 	text, _, _ := strings.Cut(fmt.Sprint(err), stackHeading)
 	return runs.Shorten(text)
-}
-
-// stateAfter classifies what the function returned under ctx.
-func stateAfter(ctx context.Context, err error) runs.State {
-	switch {
-	case err == nil:
-		return runs.Succeeded
-	case ctx.Err() == nil, overran(ctx):
-		return runs.Failed
-	}
-	return runs.Dead
 }
 
 func overran(ctx context.Context) bool {

@@ -7,8 +7,8 @@
 // is due, saves the start, calls the function and saves the outcome. The store's clock decides, or
 // the replica's if the store has none.
 //
-//   - If the runner dies, loses its lock or is shut down, the run is repeated with the same due
-//     time, up to 3 attempts in all. See [AtMostOnce].
+//   - If the runner dies or the run is interrupted, by a shutdown, an outage or the loss of any lock
+//     that it holds, it is repeated with the same due time. See [MaxInterruptions] and [AtMostOnce].
 //   - If the function fails or panics, that is recorded and the job goes on. See [Retry].
 //   - After downtime or a long run, the newest due time is made up and older ones are recorded as
 //     missed. See [CatchUp].

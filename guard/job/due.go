@@ -19,10 +19,10 @@ const maxEarly = 10 * time.Second
 // A new job runs its newest due time if that is less than a minute old, or within [CatchUp]. A caller
 // that is up to 10 s early by the store's clock, or on time by its own, waits for the due time.
 // RunDue also waits for a manual run, for a renewal that shows another runner to be alive, for the
-// pauses of [Retry] after its own failures, and for 30 s
-// for an unreachable store. It repeats an interrupted run before a newer one, so it may call fn twice.
+// pauses after its own failed or interrupted attempts, and for 30 s for an unreachable store. It
+// repeats an interrupted run before a newer one, so it may call fn twice.
 func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) (ran bool, err error) {
-	r, err := newScheduled(n, s, fn, opts)
+	r, err := newScheduled(ctx, n, s, fn, opts)
 	if err != nil {
 		return false, err
 	}
@@ -54,7 +54,9 @@ func (r *replica) runUntil(ctx context.Context, target time.Time) (ran bool, run
 	pause := max(0, target.Sub(r.clock.now()))
 	var expiry time.Time
 	for progress, poll := time.Now().Add(pause), time.Duration(0); ; {
-		r.sleep(ctx, pause)
+		if err := r.sleep(ctx, pause); err != nil {
+			return ran, joined(runErr, err)
+		}
 		res := r.look(ctx)
 		if res.ran {
 			ran, runErr = true, res.runErr

@@ -15,17 +15,33 @@ type options struct {
 	atMostOnce bool
 	retry      retry.Policy
 	catchUp    time.Duration // 0 for no limit
+	limit      int           // of interruptions; 0 for the default
 }
 
 // AtMostOnce never begins a due time twice. An interrupted run is recorded as dead and stays
-// unfinished. By default it gets 3 attempts in all. AtMostOnce cannot be combined with [Retry].
+// unfinished. AtMostOnce cannot be combined with [Retry] or [MaxInterruptions].
 func AtMostOnce() Option {
 	return func(o *options) error { o.atMostOnce = true; return nil }
 }
 
-// Retry repeats a run that returned an error or panicked, as [retry.Do] would. Attempts count across
-// replicas, and the lock is free during the pauses. Retries end when the next due time comes. By
-// default a failed run is not repeated.
+// MaxInterruptions gives up a due time after n interrupted attempts, so that a run which crashes its
+// process is not repeated for ever. n is at least 1; the default is 3. An orderly stop, which is a
+// Shutdown or Close of the Guard or the cancellation of the context passed to [Run] or [RunDue], does
+// not count until the next due time has come. The option of the replica that runs an attempt applies.
+func MaxInterruptions(n int) Option {
+	return func(o *options) error {
+		if n < 1 {
+			return invalid("MaxInterruptions(%d): want at least 1, as in job.MaxInterruptions(5)", n)
+		}
+		o.limit = n
+		return nil
+	}
+}
+
+// Retry repeats a run that has failed, as [retry.Do] would. Attempts count across replicas, and the
+// lock is free during the pauses. Retries end when the next due time comes. By default a failed run
+// is not repeated. The policy also takes over once calls inside the run, such as a second lock on an
+// unreachable store, have used up [MaxInterruptions].
 func Retry(policy retry.Policy) Option {
 	return func(o *options) error {
 		if policy == nil {
@@ -60,6 +76,9 @@ func (o *options) apply(opts []Option) error {
 	}
 	if o.atMostOnce && o.retry != nil {
 		return invalid("Retry would begin a run twice, which AtMostOnce forbids; pass only one, as in job.AtMostOnce()")
+	}
+	if o.atMostOnce && o.limit != 0 {
+		return invalid("MaxInterruptions limits repeats, which AtMostOnce forbids; pass only one, as in job.AtMostOnce()")
 	}
 	return nil
 }

@@ -8,11 +8,10 @@ import (
 )
 
 const (
-	maxInterruptions = 3
-	maxCounted       = 10_000        // missed due times, a week of a job of every minute
-	maxCursors       = 8             // schedules side by side
-	retireAfter      = time.Minute   // A schedule whose due time nobody takes for this long has no replica left.
-	retirePolled     = 2 * time.Hour // The callers of RunDue may look only now and then.
+	maxCounted   = 10_000        // missed due times, a week of a job of every minute
+	maxCursors   = 8             // schedules side by side
+	retireAfter  = time.Minute   // A schedule whose due time nobody takes for this long has no replica left.
+	retirePolled = 2 * time.Hour // The callers of RunDue may look only now and then.
 )
 
 // policy is what one replica brings to a decision.
@@ -49,7 +48,7 @@ func (p policy) decide(r record, now time.Time) decision {
 	if i := slices.IndexFunc(job.Cursors, func(c runs.Cursor) bool { return c.ID == p.calendar.id }); i > 0 && !p.joined {
 		job.Cursors[0], job.Cursors[i], d.changed = job.Cursors[i], job.Cursors[0], true
 	}
-	if !job.Open.Due.IsZero() && job.Open.At.IsZero() {
+	if !job.Open.Due.IsZero() && job.Open.At.IsZero() || job.Open.Repeat && reached(job.Open.At, now) {
 		d.run = job.Open // An interrupted run comes before newer ones.
 		return d
 	}
@@ -93,8 +92,11 @@ func takeOver(r record, now time.Time) decision {
 
 func abandoned(run runs.Run) runs.Run {
 	run.State, run.Error = runs.Dead, "the process died or lost its lock"
-	if run.Overran {
-		run.State, run.Error = runs.Failed, "the run reached the limit of MaxHold"
+	switch {
+	case run.Overran:
+		run.State, run.Error, run.Stopped = runs.Failed, "the run reached the limit of MaxHold", false
+	case run.Stopped:
+		run.Error = "the process was shut down"
 	}
 	return run
 }
@@ -181,41 +183,4 @@ func (p policy) retireOthers(d *decision, now time.Time) {
 		d.changed = true
 		return true
 	})
-}
-
-// begun returns r with the start of an attempt. It stores whether an interruption is to be
-// repeated, since the next holder may have other options.
-func (o *options) begun(r record, open runs.Open, run runs.Run) record {
-	r = r.clone()
-	r.Add(run)
-	if !run.Manual {
-		r.Job.Open = runs.Open{}
-		if !o.atMostOnce && run.Attempt-open.Failures < maxInterruptions {
-			open.Attempts, open.At = run.Attempt, time.Time{}
-			r.Job.Open = open
-		}
-	}
-	return r
-}
-
-// ended returns r with the outcome of the attempt that began from open.
-func (o *options) ended(r record, open runs.Open, state runs.State, err error, now time.Time) record {
-	r = r.clone()
-	run := &r.Runs[0]
-	run.State, run.Ended, run.Error, run.Overran = state, now, errorText(err), false
-	if state == runs.Succeeded {
-		r.Job.LastSuccess = now
-	}
-	if run.Manual || state == runs.Dead {
-		return r
-	}
-	r.Job.Open = runs.Open{}
-	if state == runs.Failed && o.retry != nil {
-		open.Attempts, open.Failures = run.Attempt, open.Failures+1
-		if pause := o.retry.Pause(open.Failures, now.Sub(open.Began), err); pause >= 0 {
-			open.At = now.Add(pause)
-			r.Job.Open = open
-		}
-	}
-	return r
 }

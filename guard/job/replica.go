@@ -23,9 +23,11 @@ const (
 // replica is one call of Run, RunDue or RunNow. One goroutine at a time uses it.
 type replica struct {
 	policy
-	name  guard.Name
-	about guard.Call
-	fn    func(context.Context, time.Time) error
+	caller  context.Context // as it was passed to that call
+	standby context.Context // for requests without the lock; under Run it also ends when the Guard closes
+	name    guard.Name
+	about   guard.Call
+	fn      func(context.Context, time.Time) error
 
 	since   time.Time // policy.from by the local clock, until the store has answered
 	clock   clock
@@ -38,7 +40,7 @@ type replica struct {
 	wake    time.Time
 }
 
-func newReplica(n guard.Name, fn func(context.Context, time.Time) error) (*replica, error) {
+func newReplica(ctx context.Context, n guard.Name, fn func(context.Context, time.Time) error) (*replica, error) {
 	about, err := n.Describe()
 	switch {
 	case err != nil:
@@ -48,11 +50,11 @@ func newReplica(n guard.Name, fn func(context.Context, time.Time) error) (*repli
 	case about.Places > 0:
 		return nil, invalid("%q lets several holders in; use a Guard without AtMost or Shared", n)
 	}
-	return &replica{name: n, about: about, fn: fn, since: time.Now()}, nil
+	return &replica{caller: ctx, standby: ctx, name: n, about: about, fn: fn, since: time.Now()}, nil
 }
 
-func newScheduled(n guard.Name, s Schedule, fn func(context.Context, time.Time) error, opts []Option) (*replica, error) {
-	r, err := newReplica(n, fn)
+func newScheduled(ctx context.Context, n guard.Name, s Schedule, fn func(context.Context, time.Time) error, opts []Option) (*replica, error) {
+	r, err := newReplica(ctx, n, fn)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +114,7 @@ func (r *replica) look(ctx context.Context) result {
 	if _, err := r.name.Describe(); err != nil {
 		return result{err: err}
 	}
-	saved, err := r.fetch(ctx)
+	saved, err := r.fetch(r.standby)
 	if err != nil {
 		return result{err: err}
 	}
@@ -156,9 +158,14 @@ var errFuture = errors.New("job: the record is from the future")
 // lock does what is due under the lock. It does not queue, so a long run has no waiters. But a
 // call without a wait gives the store only a second, which is too little on a slow link.
 func (r *replica) lock(ctx context.Context, seen record) result {
-	n := r.name.Wait(0)
+	if seen.running() { // An attempt to acquire would be a trace, each time that a standby looks.
+		if holder, held, _ := guard.Holder(r.standby, r.name); held {
+			return result{record: seen, err: &guard.HeldError{State: holder}}
+		}
+	}
+	n := r.name.With(guard.Standby()).Wait(0)
 	if r.slow {
-		n = r.name.With(guard.Wait(patience))
+		n = r.name.With(guard.Standby(), guard.Wait(patience))
 	}
 	res, entered := result{record: seen}, false
 	err := guard.Do(ctx, n, func(ctx context.Context) error {
@@ -192,12 +199,18 @@ func (r *replica) pollAfter(previous time.Duration, err error) time.Duration {
 // incurable reports whether waiting cannot help with err.
 func incurable(err error) bool { return retry.IsPermanent(err) && !errors.Is(err, guard.ErrLost) }
 
-func (r *replica) sleep(ctx context.Context, d time.Duration) {
+// sleep returns guard.ErrClosed if the Guard is closed or shutting down, since that ends all waits.
+func (r *replica) sleep(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return nil
+	}
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:
-	case <-r.name.Closed():
 	case <-ctx.Done():
+	case <-r.name.Closed():
+		return guard.ErrClosed
 	}
+	return nil
 }

@@ -1,9 +1,9 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -12,15 +12,17 @@ import (
 // Run calls fn under the lock n at each due time of s. Call it on every replica. due is in the zone
 // of the schedule, and is the same for all attempts of a run. A new job starts with the next due time.
 //
-// fn's context ends with ctx or when the lock is lost. If fn then returns an error the run counts as
-// interrupted; nil always means success. [guard.MaxHold] ends a run as failed, without a retry. The
-// wait limits of n do not apply. fn cannot [guard.Save] under n, where the record is.
+// fn's context ends with ctx, when the lock is lost, and when [guard.Guard.Shutdown] runs out of
+// time. [guard.Classify] decides whether the run has succeeded, failed or was interrupted; nil always
+// means success. [guard.MaxHold] ends a run as failed, without a retry. The wait limits of n do not
+// apply. fn cannot [guard.Save] under n, where the record is.
 //
-// Run returns ctx's cause once ctx has ended and fn has returned. Before that it returns only an
-// error that waiting cannot cure: a bad argument, a refused password, a store without saved values
-// or a closed Guard. Everything else goes to [Status] and to observers such as [guard.Log].
+// Run returns ctx's cause once ctx has ended and fn has returned, and guard.ErrClosed once the Guard
+// is closed or shutting down and fn has returned. Before that it returns only an error that waiting
+// cannot cure: a bad argument, a refused password or a store without saved values. Everything else
+// goes to [Status] and to observers. Without a [guard.Log] among them it is logged to slog.Default.
 func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) error {
-	r, err := newScheduled(n, s, fn, opts)
+	r, err := newScheduled(ctx, n, s, fn, opts)
 	if err != nil {
 		return err
 	}
@@ -31,20 +33,31 @@ func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Cont
 		release() // Any number of jobs may run at once.
 		return fn(ctx, due)
 	}
-	for ctx.Err() == nil && err == nil {
+	standby, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	r.standby = standby
+	for ctx.Err() == nil && err == nil && !r.stopped() {
 		release = admit(ctx)
 		// A look grows its stack, which an idle job should not keep.
-		var look sync.WaitGroup
+		looked := make(chan struct{})
 		var pause time.Duration
-		look.Go(func() { pause, err = w.step(ctx) })
-		look.Wait()
+		go func() {
+			defer close(looked)
+			pause, err = w.step(ctx)
+		}()
+		select {
+		case <-looked:
+		case <-n.Closed():
+			stop(guard.ErrClosed)
+			<-looked
+		}
 		release()
-		r.sleep(ctx, pause)
+		err = cmp.Or(err, r.sleep(ctx, pause))
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return err
+	return cmp.Or(err, guard.ErrClosed)
 }
 
 // settle is the pause before Run reads the record again, after it has held the lock or was refused.
@@ -101,7 +114,7 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 // It waits for a run in progress as [guard.Do] does. The run is recorded as manual and is never
 // repeated. It replaces no scheduled run: one that comes due meanwhile begins afterwards.
 func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due time.Time) error) error {
-	r, err := newReplica(n, fn)
+	r, err := newReplica(ctx, n, fn)
 	if err != nil {
 		return err
 	}

@@ -43,13 +43,13 @@ func TestOneReplicaRunsEachDueTimeFromTheNextOn(t *testing.T) {
 
 func TestInterruptedRunGetsThreeAttempts(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
-		first := f.run(hourly, takes(time.Hour))
+		runner := f.run(hourly, takes(time.Hour))
 		f.at("1h")
-		first.cut.Store(true)
-		f.at("1h1m")
-		assert.Equal(t, job.Dead, f.status().State)
-		for range 3 {
-			f.run(hourly, takes(time.Hour)).stop()
+		for _, later := range []string{"1h1m", "1h2m", "1h3m"} {
+			runner.cut.Store(true)
+			f.at(later)
+			assert.Equal(t, job.Dead, f.status().State)
+			runner = f.run(hourly, takes(time.Hour))
 		}
 		assert.Equal(t, []string{"01:00 dead 1", "01:00 dead 2", "01:00 dead 3"}, f.history())
 		assert.Len(t, f.reported(guard.JobDied), 3)

@@ -24,7 +24,7 @@ const (
 	Running   State = "running"
 	Succeeded State = "succeeded"
 	Failed    State = "failed" // The function returned an error, panicked or reached MaxHold.
-	Dead      State = "dead"   // Its process died, lost the lock or was shut down.
+	Dead      State = "dead"   // It was interrupted, see guard.Classify, or its process died.
 	Missed    State = "missed"
 
 	Scheduled State = "scheduled" // The first due time is still to come.
@@ -58,6 +58,8 @@ type Attempt struct {
 	Began  time.Time   `json:"began"`
 	Ended  time.Time   `json:"ended,omitzero"`  // for a process that died, when that was recorded
 	Error  string      `json:"error,omitempty"` // its first 256 bytes
+
+	Stopped bool `json:"stopped,omitempty"` // An orderly stop has interrupted it, see MaxInterruptions.
 
 	// Missed counts the due times from FirstDue to Due. Counting stops at 10,000, and AtLeast is then set.
 	Missed   int       `json:"missed,omitempty"`
@@ -190,6 +192,7 @@ func summarize(name string, r record, now time.Time) Info {
 			info.Runs = append(info.Runs, Attempt{
 				State: State(run.State), Due: run.Due, Number: run.Attempt, Manual: run.Manual, Holder: run.Holder, Token: run.Token,
 				Began: run.Began, Ended: run.Ended, Error: run.Error, Missed: run.Missed, FirstDue: run.FirstDue, AtLeast: run.AtLeast,
+				Stopped: run.Stopped && run.State == runs.Dead,
 			})
 		}
 	}

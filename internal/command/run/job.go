@@ -18,8 +18,8 @@ const jobUsage = `usage: holdfast job --cron EXPR [--tz ZONE] [--once] [flags] N
        holdfast job --now [flags] NAME -- command [args...]
 
 Stays and runs the command at each due time, on one of the machines where it was
-started. An interrupted run is repeated, up to 3 attempts in all. After downtime the
-newest due time is made up. "holdfast jobs" and "holdfast show NAME" list the runs.
+started. An interrupted run is repeated. After downtime the newest due time is made up.
+"holdfast jobs" and "holdfast show NAME" list the runs.
 
   holdfast job --cron '30 2 * * *' --tz Europe/Berlin report -- /usr/bin/report
 
@@ -32,6 +32,8 @@ Flags:
   --retry N        repeat a failed run up to N times, until the next is due; default 0
   --retry-delay D  the pause before each retry; default 10s
   --catch-up D     begin a run only if it is at most D late; default: no limit
+  --max-interruptions N  give up a due time after N interrupted attempts; default 3.
+                   Until the next due time, a stop by a signal does not count.
   --at-most-once   do not repeat an interrupted run
   --now            run the job by hand and exit. This replaces no scheduled run, and
                    waits for one in progress. In place of the flags above it takes
@@ -70,7 +72,7 @@ func Job(args []string) int {
 type jobOptions struct {
 	cron, tz              string
 	once, now, atMostOnce bool
-	retries               int
+	retries, limit        int
 	retryDelay, catchUp   time.Duration
 
 	// These are set by resolve.
@@ -86,6 +88,7 @@ func jobFlags(f *flag.FlagSet) *jobOptions {
 	f.BoolVar(&j.now, "now", false, "")
 	f.BoolVar(&j.atMostOnce, "at-most-once", false, "")
 	f.IntVar(&j.retries, "retry", 0, "")
+	f.IntVar(&j.limit, "max-interruptions", 0, "")
 	cli.DurationVar(f, &j.retryDelay, "retry-delay", 10*time.Second)
 	cli.DurationVar(f, &j.catchUp, "catch-up", 0)
 	return j
@@ -97,7 +100,7 @@ func (j *jobOptions) resolve(f *flag.FlagSet) error {
 	j.given = cli.Given(f)
 	excluded, why := "wait no-wait conflict-exit", "needs --now"
 	if j.now {
-		excluded, why = "cron tz once retry retry-delay catch-up at-most-once", "and --now exclude each other"
+		excluded, why = "cron tz once retry retry-delay catch-up at-most-once max-interruptions", "and --now exclude each other"
 	}
 	for name := range strings.FieldsSeq(excluded) {
 		if j.given[name] {
@@ -113,6 +116,10 @@ func (j *jobOptions) resolve(f *flag.FlagSet) error {
 		return fmt.Errorf("--retry %d: want 0 to %d", j.retries, maxRetries)
 	case j.retries > 0 && j.atMostOnce:
 		return errors.New("--retry and --at-most-once exclude each other")
+	case j.given["max-interruptions"] && j.limit < 1:
+		return fmt.Errorf("--max-interruptions %d: want at least 1", j.limit)
+	case j.limit > 0 && j.atMostOnce:
+		return errors.New("--max-interruptions and --at-most-once exclude each other")
 	case j.given["retry-delay"] && !j.given["retry"]:
 		return errors.New("--retry-delay needs --retry, as in --retry 3")
 	case j.retryDelay < 0:
@@ -143,6 +150,9 @@ func (j *jobOptions) policy() (opts []job.Option) {
 	}
 	if j.retries > 0 {
 		opts = append(opts, job.Retry(retry.Constant(j.retryDelay).Attempts(j.retries+1)))
+	}
+	if j.limit > 0 {
+		opts = append(opts, job.MaxInterruptions(j.limit))
 	}
 	if j.catchUp > 0 {
 		opts = append(opts, job.CatchUp(j.catchUp))

@@ -5,6 +5,7 @@ package run
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"os/signal"
 	"strconv"
@@ -41,7 +42,8 @@ type attemptResult struct {
 // runJob returns the exit code of "holdfast job", or ends the process by a signal.
 func (o options) runJob() int {
 	events := newJobObserver(o.job)
-	name, done, err := o.open(guard.Observe(events))
+	// The command has its own log lines, and the silent Log keeps the library from adding more.
+	name, done, err := o.open(guard.Observe(events, guard.Log(slog.New(slog.DiscardHandler))))
 	if err != nil {
 		return cli.Fail(os.Stderr, cli.Usage, "job: %v", err)
 	}

@@ -1,0 +1,103 @@
+package job
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/runs"
+)
+
+// This file has the pure functions that say what an attempt and its end do to the record. In each
+// of them open is the due time as it was before the attempt.
+
+const defaultInterruptions = 3
+
+// outcome holds the facts about the end of an attempt.
+type outcome struct {
+	verdict guard.Verdict
+	err     error
+	stopped bool          // The replica is in an orderly stop.
+	intact  bool          // The run's own context has not ended, so an interruption came from a call inside it.
+	pause   time.Duration // That call's trouble is given this long to pass.
+}
+
+// begun returns r with the start of an attempt. It stores whether an interruption is to be
+// repeated, since the next holder may have other options.
+func (p policy) begun(r record, open runs.Open, run runs.Run) record {
+	r = r.clone()
+	r.Add(run)
+	if !run.Manual {
+		r.Job.Open = p.repeat(open, run)
+	}
+	return r
+}
+
+// repeat returns what stays open if run is interrupted, which is nothing at the limit.
+func (p policy) repeat(open runs.Open, run runs.Run) runs.Open {
+	if p.atMostOnce || run.Attempt-open.Failures-open.Stops >= cmp.Or(p.limit, defaultInterruptions) {
+		return runs.Open{}
+	}
+	open.Attempts, open.At, open.Repeat = run.Attempt, time.Time{}, false
+	return open
+}
+
+// stopping returns r with the note that an orderly stop has begun during its last attempt.
+func (p policy) stopping(r record, open runs.Open, now time.Time) record {
+	r = r.clone()
+	run := &r.Runs[0]
+	run.Stopped = true
+	// After the next due time stops count, or frequent deploys could hold up all newer runs.
+	if !run.Manual && !run.Overran && !reached(p.calendar.next(run.Due), now) {
+		open.Stops++
+		r.Job.Open = p.repeat(open, *run)
+	}
+	return r
+}
+
+// overrunning returns r with the note that MaxHold is about to end its last attempt.
+func overrunning(r record) record {
+	r = r.clone()
+	if r.Runs[0].Overran = true; !r.Last().Manual {
+		r.Job.Open = runs.Open{}
+	}
+	return r
+}
+
+// ended returns r, which is the result of begun, with the outcome of its last attempt.
+func (p policy) ended(r record, open runs.Open, o outcome, now time.Time) record {
+	interrupted := o.verdict == guard.Interrupted
+	if r = r.clone(); interrupted && o.stopped {
+		r = p.stopping(r, open, now)
+	}
+	run := &r.Runs[0]
+	run.State, run.Ended, run.Error = runs.StateOf(o.verdict), now, errorText(o.err)
+	if o.verdict == guard.Succeeded {
+		r.Job.LastSuccess = now
+	}
+	switch {
+	case run.Manual, interrupted && (o.stopped || !o.intact): // begun and stopping have decided.
+	case interrupted && !r.Job.Open.Due.IsZero():
+		// Without a pause all attempts could be used up within milliseconds.
+		r.Job.Open.At, r.Job.Open.Repeat = earliest(now.Add(o.pause), p.calendar.next(run.Due)), true
+	case o.err != nil && o.intact:
+		r.Job.Open = p.retried(open, *run, o.err, now)
+	default: // It has succeeded, or reached its own MaxHold.
+		r.Job.Open = runs.Open{}
+	}
+	return r
+}
+
+// retried returns what the option Retry leaves open after run has ended with err.
+func (p policy) retried(open runs.Open, run runs.Run, err error, now time.Time) runs.Open {
+	if p.retry == nil {
+		return runs.Open{}
+	}
+	open.Attempts, open.Failures, open.Repeat = run.Attempt, open.Failures+1, false
+	pause := p.retry.Pause(open.Failures, now.Sub(open.Began), err)
+	if pause < 0 {
+		return runs.Open{}
+	}
+	open.At = now.Add(pause)
+	return open
+}
