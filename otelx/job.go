@@ -3,10 +3,12 @@ package otelx
 import (
 	"cmp"
 	"context"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
 
+	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
@@ -32,7 +34,7 @@ func (o *observer) Job(ctx context.Context, e guard.JobEvent) {
 	if o.hideNames {
 		label = cmp.Or(e.Class, typeOther)
 	}
-	o.jobs.record(label, e)
+	o.jobs().record(label, jobKey{o, e.Name}, e)
 	if c := o.callOf(ctx); c != nil && c.about.Name == e.Name {
 		c.describeRun(e)
 	}
@@ -51,8 +53,29 @@ func (c *call) describeRun(e guard.JobEvent) {
 	}
 }
 
-// jobMetrics creates its instruments with the first event, so a program without jobs has none.
-// They are asynchronous, because only then can a gauge disappear.
+// allJobMetrics has one *jobMetrics for each metric.Meter that has seen a job. Observers with the same
+// provider have to share it, because of two observations of one gauge an SDK keeps only the last.
+var allJobMetrics sync.Map
+
+// placeholder is the global provider of a program that has not set one yet.
+var placeholder = otel.GetMeterProvider()
+
+// jobMetricsOf is called at an observer's first event of a job, so a program without jobs has no
+// instruments for them.
+func jobMetricsOf(provider metric.MeterProvider) *jobMetrics {
+	if reflect.ValueOf(provider).Comparable() && provider == placeholder {
+		provider = otel.GetMeterProvider() // Observers that were made later have this one.
+	}
+	m := &jobMetrics{meter: meterOf(provider)}
+	if reflect.ValueOf(m.meter).Comparable() {
+		shared, _ := allJobMetrics.LoadOrStore(m.meter, m)
+		m = shared.(*jobMetrics)
+	}
+	m.once.Do(m.register)
+	return m
+}
+
+// jobMetrics has asynchronous instruments, because only then can a gauge disappear.
 type jobMetrics struct {
 	meter             metric.Meter
 	once              sync.Once
@@ -66,7 +89,13 @@ type jobMetrics struct {
 // jobSeries is one job, or all jobs that share a label.
 type jobSeries struct {
 	runs  [len(jobOutcomes)]int64
-	times map[string]jobTimes // by name
+	times map[jobKey]jobTimes
+}
+
+// jobKey keeps the jobs of two observers apart, which may have one name in different stores.
+type jobKey struct {
+	observer *observer
+	name     string
 }
 
 type jobTimes struct{ lastSuccess, next time.Time }
@@ -89,8 +118,7 @@ func (m *jobMetrics) register() {
 	}
 }
 
-func (m *jobMetrics) record(label string, e guard.JobEvent) {
-	m.once.Do(m.register)
+func (m *jobMetrics) record(label string, job jobKey, e guard.JobEvent) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.series[label] == nil && len(m.series) >= maxJobNames {
@@ -98,17 +126,17 @@ func (m *jobMetrics) record(label string, e guard.JobEvent) {
 	}
 	s := m.series[label]
 	if s == nil {
-		s = &jobSeries{times: map[string]jobTimes{}}
+		s = &jobSeries{times: map[jobKey]jobTimes{}}
 		m.series[label] = s
 	}
 	switch outcome := slices.Index(jobOutcomes[:], e.Kind); {
 	case outcome >= 0:
 		s.runs[outcome] += int64(max(e.Missed, 1))
 	case e.Kind == guard.JobChecked && (label == e.Name || !e.Next.IsZero()):
-		s.times[e.Name] = jobTimes{e.LastSuccess, e.Next}
+		s.times[job] = jobTimes{e.LastSuccess, e.Next}
 	case e.Kind == guard.JobChecked, e.Kind == guard.JobStopped:
 		// A job that is never due again would hold back a shared series for ever.
-		delete(s.times, e.Name)
+		delete(s.times, job)
 	}
 }
 

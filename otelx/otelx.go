@@ -5,6 +5,7 @@ import (
 	"errors"
 	"runtime/debug"
 	"strings"
+	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel"
@@ -75,15 +76,17 @@ func New(opts ...Option) guard.Observer {
 			set(&c)
 		}
 	}
-	version := moduleVersion()
-	meter := c.meters.Meter(ScopeName, metric.WithInstrumentationVersion(version), metric.WithSchemaURL(semconv.SchemaURL))
 	return &observer{
 		config:      c,
-		tracer:      c.tracers.Tracer(ScopeName, trace.WithInstrumentationVersion(version), trace.WithSchemaURL(semconv.SchemaURL)),
-		instruments: c.makeInstruments(meter),
-		jobs:        jobMetrics{meter: meter},
+		tracer:      c.tracers.Tracer(ScopeName, trace.WithInstrumentationVersion(moduleVersion()), trace.WithSchemaURL(semconv.SchemaURL)),
+		instruments: c.makeInstruments(meterOf(c.meters)),
+		jobs:        sync.OnceValue(func() *jobMetrics { return jobMetricsOf(c.meters) }),
 		classes:     newClasses(),
 	}
+}
+
+func meterOf(p metric.MeterProvider) metric.Meter {
+	return p.Meter(ScopeName, metric.WithInstrumentationVersion(moduleVersion()), metric.WithSchemaURL(semconv.SchemaURL))
 }
 
 // moduleVersion is what the program was built with, "" if that is unknown.
@@ -106,7 +109,7 @@ type observer struct {
 
 	tracer  trace.Tracer
 	classes classes
-	jobs    jobMetrics
+	jobs    func() *jobMetrics
 }
 
 // Begin starts the lock span. The call has a state of its own only if somebody
@@ -149,7 +152,7 @@ func (o *observer) Event(ctx context.Context, e guard.Event) {
 	case guard.RenewFailed:
 		count(ctx, o.renewals, class, e.Err)
 	case guard.Lost:
-		if why := reason(e.Err); why != guard.LostMaxHold && why != guard.LostNotStored { // No renewal has failed in those.
+		if why := reason(e.Err); why != guard.LostMaxHold && why != guard.LostNotStored && why != guard.LostShutdown { // No renewal has failed in those.
 			count(ctx, o.renewals, class, e.Err)
 		}
 		c.lose()
