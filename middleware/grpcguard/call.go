@@ -33,18 +33,19 @@ func (c call) run(ctx context.Context, req any, work func(context.Context) error
 	if err != nil {
 		return c.refuse(ctx, err)
 	}
-	var ran, mine bool
+	var ran, mine, cutShort bool
 	var own error
 	err = guard.Do(ctx, n.Wait(c.patience(ctx)), func(ctx context.Context) error {
 		ran = true
 		own = work(ctx)
 		mine = presented(ctx, own)
+		cutShort = ctx.Err() == nil && guard.Classify(ctx, own) == guard.Interrupted
 		return own
 	})
 	if err != nil && !ran {
 		return c.refuse(ctx, err)
 	}
-	return c.answer(err, own, mine)
+	return c.answer(err, own, mine, cutShort)
 }
 
 // checkName finds the names that no verb accepts, so that an ErrInvalid after it
@@ -92,12 +93,12 @@ func (c call) refuse(ctx context.Context, err error) error {
 }
 
 // answer is the one to a call that ran: err is what the lock made of own, which
-// is what the handler returned.
-func (c call) answer(err, own error, mine bool) error {
+// is what the handler returned. cutShort says that a call inside the handler has interrupted it.
+func (c call) answer(err, own error, mine, cutShort bool) error {
 	gone := errors.Is(err, guard.ErrLost)
 	st, has := status.FromError(own)
 	misleads := own != nil && has && saysNotRun(st) // it is that of a call that the handler made
-	if gone || misleads || errors.Is(own, fence.ErrStale) {
+	if gone || misleads || cutShort && !has || errors.Is(own, fence.ErrStale) {
 		c.pushBack(-1)
 	}
 	// A cancellation is what work does when its context ends, not what it chose.
@@ -117,6 +118,8 @@ func (c call) answer(err, own error, mine bool) error {
 		return missing.fail(own, 0)
 	case errors.Is(own, guard.ErrNested):
 		return nested.fail(own, 0)
+	case cutShort && !has:
+		return interrupted.fail(own, 0)
 	}
 	return own
 }

@@ -47,8 +47,10 @@
 // it. Without a status, fence.ErrMissing and guard.ErrNested become INTERNAL. fence.ErrStale
 // becomes INTERNAL with pushback -1, or ABORTED if the client sent the refused token. If the
 // handler passes on the answer of another service that its call did not run for want of a lock,
-// that becomes INTERNAL with pushback -1: this call has run. Everything else passes: guard.ErrHeld
-// of a lock that the handler takes by itself is not for the client, the handler has run.
+// that becomes INTERNAL with pushback -1: this call has run. So does an error without a status
+// after a lock that the handler took was lost, unreachable or closed; see guard.Classify. Everything
+// else passes: guard.ErrHeld of a lock that the handler takes by itself is not for the client, the
+// handler has run.
 //
 // To answer otherwise put an interceptor around this one. Its error matches, by
 // errors.Is and errors.As, what the lock said.

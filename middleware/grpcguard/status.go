@@ -43,6 +43,7 @@ var (
 	missing       = verdict{codes.Internal, "OTHER", "the call ran without a fencing token"}
 	lost          = verdict{codes.Internal, "LOST", "the lock was lost" + unknown}
 	inner         = verdict{codes.Internal, "OTHER", "another lock was not acquired" + unknown}
+	interrupted   = verdict{codes.Internal, "OTHER", "another lock was lost or not reached" + unknown}
 	staleOwn      = verdict{codes.Internal, "FENCE_STALE", "a later holder of the lock has been there" + unknown}
 	staleTheirs   = verdict{codes.Aborted, "FENCE_STALE", "the fencing token presented is stale"}
 )

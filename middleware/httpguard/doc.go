@@ -26,9 +26,10 @@
 //	413  it did not run: the body is larger than an outer middleware allows
 //	412  it ran: the client's fencing token is stale
 //	500  it ran and the lease was lost: the outcome is unknown
+//	500  it ran, was cut short and chose no status: the outcome is unknown
 //	500  it did not run: a mistake in the program, such as a nested lock
 //	500  it ran, and used [Error] for another lock that was taken, or a deadline
-//	499  it did not run: the client has left, no body
+//	499  the client has left before the handler ran or answered, no body
 //
 // Bodies are application/problem+json (RFC 9457) whose "code" distinguishes a lost
 // lease from the other causes of a 500; they never name the lock or its holder.
@@ -37,6 +38,12 @@
 // 499 is for access logs. If a shutdown cancels requests, cancel them with a
 // cause, as [signal.NotifyContext] does: without one they look like those of
 // clients that have left.
+//
+// # Handlers that are cut short
+//
+// net/http answers 200 for a handler that returns without a status. Here that is true only if
+// guard.Cause is nil for its context. If the context has ended, or a lock that the handler took was
+// lost or unreachable, the client gets the 500 with the code "lost".
 //
 // # Lost leases
 //

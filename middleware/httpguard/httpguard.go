@@ -86,6 +86,7 @@ type route struct {
 	maxWait time.Duration
 	ahead   int64
 	respond func(http.ResponseWriter, *http.Request, error)
+	frees   []func(status int, header http.Header) bool
 	next    http.Handler
 	mistake *sync.Once // logged
 }
@@ -121,7 +122,7 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}()
 		aborted = m.run(out.expose(), inner)
 		ended = true
-		return nil
+		return out.unfinished(ctx)
 	})
 	switch {
 	case aborted:

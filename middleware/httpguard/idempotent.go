@@ -35,17 +35,21 @@ var (
 //	410  the first response was sent, but exceeded about 47 KiB
 //	413  the request body exceeds 1 MiB, or the limit set by [ReadAhead]
 //	422  the key was used with another method, path, query or body
-//	500  the first request panicked or its process died (guard.ErrLost)
+//	500  the first request panicked, was cut short, or its process died (guard.ErrLost)
 //	503  the store is unreachable, and this request was not processed     Retry-After
 //
-// Every status of the handler is replayed, including 5xx, because a failed handler may have done
-// part of its work. The exception is a 409, 429 or 503 with Retry-After. With it the handler
-// declares that it did nothing, and the key can be used again.
+// Every status that the handler chose is replayed, including 5xx, because a failed handler may have
+// done part of its work. The exceptions declare that it did nothing, and free the key: 409, 429 or
+// 503 with Retry-After, 307 and 308, and what [FreeKeyIf] adds. A handler that returns without a
+// status has answered 200, unless guard.Cause says that it was cut short: its context has ended, or
+// a lock that it took was lost or unreachable. Then the outcome is unknown, and this request and all
+// repeats get the 500 until [FreeKey] is called.
 //
 // Neither a client that hangs up nor an outage of the store cancels the handler. Its context keeps
-// the request's values and deadline. It must write its response before it returns. Up to 64 KiB
-// are buffered until then, even after Flush, and the connection cannot be hijacked. The response
-// waits up to 2 s to be stored; after that, storing goes on in the background for a minute.
+// the request's values and deadline, and ends if an outer lock is lost or guard.Guard.Shutdown runs
+// out of time. It must write its response before it returns. Up to 64 KiB are buffered until then,
+// even after Flush, and the connection cannot be hijacked. The response waits up to 2 s to be
+// stored; after that, storing goes on in the background for a minute, and Shutdown waits for it.
 //
 // The store must be a guard.Saver, and locks must not have guard.AtMost or guard.Shared. Otherwise
 // requests get 500 and the handler does not run. [Respond] applies; [MaxWait] does not, since no
@@ -93,7 +97,7 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c := newClaim(r.Context(), name, m.keep, request)
-	switch earlier, err := c.begin(); {
+	switch earlier, err := c.begin(m.locks); {
 	case err != nil:
 		if errors.Is(err, guard.ErrUnsupported) { // No observer sees a failed read, and the error names the remedy.
 			m.mistake.Do(func() { slog.Error("httpguard: responses cannot be stored", "class", m.locks.Label(), "error", err) })
@@ -109,7 +113,7 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // serveFirst runs the handler. It stores the outcome before the client sees it, so that an
 // immediate repeat is replayed and not refused.
 func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body []byte, c *claim) {
-	ctx, cancel := withoutHangUp(r.Context())
+	ctx, cancel := withoutHangUp(c.work, r.Context())
 	defer cancel()
 	if ctx.Err() != nil { // The handler could only fail, and that failure would be replayed.
 		c.finish(nil)
@@ -129,26 +133,46 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body []b
 		}
 	}()
 	m.next.ServeHTTP(out, inner)
+	unknown := out.out.unfinished(ctx)
+	free := unknown == nil && m.freesKey(out)
 	returned = true
-	if out.invitesRetry() {
+	switch {
+	case unknown != nil:
+		c.finish(c.record(stateUnknown))
+		out.discard()
+		m.respond(w, r, unknown)
+		out.out.ResponseWriter, out.out.over = answered{}, true
+		return
+	case free:
 		c.finish(nil)
-	} else {
+	default:
 		c.finish(c.completed(out.response()))
 	}
 	out.send()
 }
 
-// withoutHangUp returns a context that ends only at ctx's deadline or when an outer lock is lost.
-func withoutHangUp(ctx context.Context) (context.Context, context.CancelFunc) {
-	detached, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() {
-		if cause := context.Cause(ctx); errors.Is(cause, guard.ErrLost) {
+// withoutHangUp returns a context that ends with work, at the deadline of the request, and when a
+// Guard cancels the request.
+func withoutHangUp(work, request context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := endingFor(work, request, func(cause error) bool {
+		return errors.Is(cause, guard.ErrLost) || errors.Is(cause, guard.ErrClosed)
+	})
+	if deadline, ok := request.Deadline(); ok {
+		limited, stop := context.WithDeadline(ctx, deadline)
+		return limited, func() { stop(); cancel() }
+	}
+	return ctx, cancel
+}
+
+// endingFor returns a child of parent that also ends with other, if counts accepts that one's cause.
+func endingFor(parent, other context.Context, counts func(cause error) bool) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(parent)
+	follow := func() {
+		if cause := context.Cause(other); cause != nil && counts(cause) {
 			cancel(cause)
 		}
-	})
-	if deadline, ok := ctx.Deadline(); ok {
-		limited, stopTimer := context.WithDeadline(detached, deadline)
-		return limited, func() { stop(); stopTimer(); cancel(nil) }
 	}
-	return detached, func() { stop(); cancel(nil) }
+	follow()
+	stop := context.AfterFunc(other, follow)
+	return ctx, func() { stop(); cancel(nil) }
 }

@@ -44,6 +44,9 @@ type claim struct {
 	keep        time.Duration
 	request, id string
 	lock        *guard.Lock
+
+	work context.Context // It lasts until the outcome is stored, even if the lock is lost before that.
+	done func()
 }
 
 func newClaim(ctx context.Context, name guard.Name, keep time.Duration, request string) *claim {
@@ -66,7 +69,7 @@ func (c *claim) completed(r *response) *record {
 
 // begin returns the response to replay or the reason to refuse. If it returns neither, the handler
 // may run and finish must be called.
-func (c *claim) begin() (*response, error) {
+func (c *claim) begin(locks *guard.Guard) (*response, error) {
 	// Replays take no lock, so they do not refuse each other.
 	earlier, err := c.load(c.ctx)
 	if err != nil {
@@ -75,9 +78,13 @@ func (c *claim) begin() (*response, error) {
 	if c.decidedBy(earlier) {
 		return c.answer(earlier)
 	}
-	if c.lock, err = guard.Acquire(c.ctx, c.name); err == nil {
+	if c.work, c.done, err = locks.Track(c.ctx); err != nil {
+		return nil, err
+	}
+	if c.lock, err = guard.Acquire(c.work, c.name); err == nil {
 		return c.beginLocked()
 	}
+	c.done()
 	if errors.Is(err, guard.ErrHeld) { // The holder may have written since the first read.
 		if earlier, _ = c.load(c.ctx); c.decidedBy(earlier) {
 			return c.answer(earlier)
@@ -99,6 +106,7 @@ func (c *claim) beginLocked() (*response, error) {
 			return nil, notProcessed(err)
 		}
 	}
+	defer c.done()
 	defer c.release()
 	if err != nil {
 		return nil, notProcessed(err)
@@ -112,6 +120,9 @@ func (c *claim) beginLocked() (*response, error) {
 
 // notProcessed hides guard.ErrLost, which would tell the client that the handler ran.
 func notProcessed(err error) error {
+	if errors.Is(err, guard.ErrClosed) {
+		return guard.ErrClosed
+	}
 	if errors.Is(err, guard.ErrLost) {
 		return fmt.Errorf("%w: %s", guard.ErrUnavailable, err.Error())
 	}
@@ -154,6 +165,7 @@ func (c *claim) finish(outcome *record) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		defer c.done()
 		if err := c.persist(outcome); err != nil {
 			slog.ErrorContext(c.ctx, "httpguard: the outcome of an idempotent request was not stored", "name", c.name, "error", err)
 		}
@@ -165,9 +177,14 @@ func (c *claim) finish(outcome *record) {
 }
 
 func (c *claim) persist(outcome *record) error {
-	ctx, cancel := context.WithTimeout(c.ctx, persistFor)
+	ctx, cancel := context.WithTimeout(c.work, persistFor)
 	defer cancel()
-	err := c.write(c.lock.Context(), outcome)
+	// The lease still stands when Shutdown cancels the work, so the outcome can be saved.
+	held, stop := endingFor(context.WithoutCancel(c.lock.Context()), c.lock.Context(), func(cause error) bool {
+		return !errors.Is(cause, guard.ErrClosed)
+	})
+	defer stop()
+	err := c.write(held, outcome)
 	c.release()
 	for err != nil && !hopeless(err) && ctx.Err() == nil {
 		time.Sleep(storeWait / 8)

@@ -42,15 +42,20 @@ func idempotencyKey(caller Key) Key {
 		if err != nil {
 			return nil, err
 		}
-		if len(who) == 0 || slices.Contains(who, "") {
-			return nil, lacks("the caller is unknown")
-		}
-		key, err := parseKey(r.Header)
-		if err != nil {
-			return nil, err
-		}
-		return []string{"idempotency", digest(who, []byte(key))}, nil
+		return keyName(who, r.Header)
 	}
+}
+
+// keyName returns the parts of the name under which a caller's key is stored.
+func keyName(who []string, h http.Header) ([]string, error) {
+	if len(who) == 0 || slices.Contains(who, "") {
+		return nil, lacks("the caller is unknown")
+	}
+	key, err := parseKey(h)
+	if err != nil {
+		return nil, err
+	}
+	return []string{"idempotency", digest(who, []byte(key))}, nil
 }
 
 func parseKey(h http.Header) (string, error) {

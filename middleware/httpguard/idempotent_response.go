@@ -1,7 +1,6 @@
 package httpguard
 
 import (
-	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -98,13 +97,18 @@ func (c *capture) SetWriteDeadline(t time.Time) error {
 	return http.NewResponseController(c.out.ResponseWriter).SetWriteDeadline(t)
 }
 
-func (c *capture) invitesRetry() bool {
-	switch c.out.status {
-	case http.StatusConflict, http.StatusTooManyRequests, http.StatusServiceUnavailable:
-		after := c.out.headers.Get("Retry-After")
-		return after != "" && after != c.before.Get("Retry-After") // Only the handler knows that it did nothing.
+// SetReadDeadline has nothing to limit, since the body has been read.
+func (*capture) SetReadDeadline(time.Time) error { return nil }
+
+// EnableFullDuplex has nothing to change, since the body can be read at any time.
+func (*capture) EnableFullDuplex() error { return nil }
+
+// chosen returns the handler's status, and the header as it was at that moment.
+func (c *capture) chosen() (int, http.Header) {
+	if c.out.status == 0 {
+		return http.StatusOK, c.Header()
 	}
-	return false
+	return c.out.status, c.out.headers
 }
 
 // response returns nil if the body has outgrown the buffer.
@@ -112,12 +116,9 @@ func (c *capture) response() *response {
 	if c.out.sent {
 		return nil
 	}
-	header := c.out.headers
-	if c.out.status == 0 {
-		header = c.Header()
-	}
+	status, header := c.chosen()
 	return &response{
-		Status: cmp.Or(c.out.status, http.StatusOK), Body: slices.Clone(c.out.draft), Flushed: c.flushed,
+		Status: status, Body: slices.Clone(c.out.draft), Flushed: c.flushed,
 		Header: headerChanges(c.before, header), Trailer: headerChanges(header, c.Header()),
 	}
 }

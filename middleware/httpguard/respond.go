@@ -68,9 +68,14 @@ const docs = "https://pkg.go.dev/github.com/holdfast-go/holdfast/"
 // problemOf asks first what the client must know most: whether the handler ran.
 func problemOf(r *http.Request, err error) problem {
 	var lack *lackError
+	var silent *unfinishedError
 	switch gone := errors.Is(err, context.Canceled); {
 	case errors.Is(err, errStopped): // while it waited, whatever the cause says
 		return unavailable("guard#ErrClosed", "closed")
+	case errors.As(err, &silent) && silent.cause == context.Canceled && r.Context().Err() != nil: //nolint:errorlint // see errStopped
+		return problem{Status: statusClientGone}
+	case silent != nil && !errors.Is(silent.cause, guard.ErrLost), gone && begun(r) && errors.Is(context.Cause(r.Context()), guard.ErrClosed):
+		return problem{docs + "guard#ErrLost", "Outcome unknown", http.StatusInternalServerError, unfinishedDetail, "lost", 0}
 	case errors.Is(err, fence.ErrStale) && fromClient(r, err):
 		return problem{docs + "fence#ErrStale", "Stale fencing token", http.StatusPreconditionFailed,
 			"A later holder of the lock has been here. Acquire the lock again before the next attempt.", "fence_stale", 0}
@@ -105,6 +110,18 @@ func problemOf(r *http.Request, err error) problem {
 }
 
 const lostDetail = "The request was processed, but its lock was lost before the end. The outcome is unknown."
+
+const unfinishedDetail = "The request was cut short after its processing had begun. The outcome is unknown."
+
+// unfinishedError stands for a handler that was cut short and returned without a status. It matches
+// guard.ErrLost, which tells the function of [Respond] that the handler has run.
+type unfinishedError struct{ cause error }
+
+func (e *unfinishedError) Error() string {
+	return "httpguard: the handler returned without a response: " + e.cause.Error()
+}
+
+func (e *unfinishedError) Unwrap() []error { return []error{e.cause, guard.ErrLost} }
 
 func unavailable(doc, code string) problem {
 	return problem{docs + doc, "Store unavailable", http.StatusServiceUnavailable,

@@ -2,11 +2,14 @@ package httpguard
 
 import (
 	"bufio"
+	"context"
 	"maps"
 	"net"
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/holdfast-go/holdfast/guard"
 )
 
 const (
@@ -107,6 +110,18 @@ func (w *writer) send(but int) error {
 func replace(h, by http.Header) {
 	clear(h)
 	maps.Copy(h, by)
+}
+
+// unfinished returns an error if a handler that has returned chose no status and may have been cut
+// short. net/http would answer 200 for it.
+func (w *writer) unfinished(ctx context.Context) error {
+	if w.status != 0 || w.hijacked {
+		return nil
+	}
+	if cause := guard.Cause(ctx); cause != nil {
+		return &unfinishedError{cause}
+	}
+	return nil
 }
 
 // end completes the response. What a framework writes after it passes.

@@ -1,0 +1,64 @@
+package httpguard
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/holdfast-go/holdfast/guard"
+)
+
+// FreeKeyIf adds to the responses that [Idempotent] does not store, so that the client can use the
+// key again, for example after it has corrected an invalid request. f gets the status and header that
+// the handler chose, and must return true only if the handler did nothing. It is not asked about an
+// unknown outcome. The option may be given several times, and has no effect on [New]. It panics if f
+// is nil.
+func FreeKeyIf(f func(status int, header http.Header) bool) Option {
+	if f == nil {
+		panic("httpguard: FreeKeyIf: the function is nil")
+	}
+	return func(m *route) { m.frees = append(m.frees, f) }
+}
+
+// freesKey reports whether the handler's response declares that it did nothing.
+func (m *idempotent) freesKey(c *capture) bool {
+	status, header := c.chosen()
+	switch status {
+	case http.StatusTemporaryRedirect, http.StatusPermanentRedirect: // The client sends the same key to the new path.
+		return true
+	case http.StatusConflict, http.StatusTooManyRequests, http.StatusServiceUnavailable:
+		// A Retry-After of an outer middleware says nothing about the handler.
+		if after := header.Get("Retry-After"); after != "" && after != c.before.Get("Retry-After") {
+			return true
+		}
+	}
+	return slices.ContainsFunc(m.frees, func(f func(int, http.Header) bool) bool { return f(status, header.Clone()) })
+}
+
+// FreeKey deletes what [Idempotent] has stored for one Idempotency-Key, so that the next request with
+// it runs the handler. Call it once you have found out that the first request took no effect. locks is
+// the Guard or class of the middleware, key is the header's value as the client sent it, and caller is
+// what the caller function returned for that client.
+//
+// found is false if nothing was stored, which may mean that an argument is wrong. While the first
+// request holds its lock, FreeKey returns guard.ErrHeld and changes nothing. A handler whose replica
+// is cut off from the store has no lock and may still be running. A malformed key or an empty caller
+// is a guard.ErrInvalid.
+func FreeKey(ctx context.Context, locks *guard.Guard, key string, caller ...string) (found bool, err error) {
+	if locks == nil {
+		return false, fmt.Errorf("%w: FreeKey: the guard is nil", guard.ErrInvalid)
+	}
+	parts, err := keyName(caller, http.Header{keyHeader: {key}})
+	if err != nil {
+		return false, fmt.Errorf("%w: FreeKey: %s", guard.ErrInvalid, err.Error())
+	}
+	name := locks.Name(parts...).Wait(0)
+	return guard.Value(ctx, name, func(ctx context.Context) (bool, error) {
+		_, found, err := guard.Load[record](ctx, name)
+		if !found {
+			return false, err
+		}
+		return true, guard.Delete(ctx, name)
+	})
+}
