@@ -75,38 +75,6 @@ func (g *Guard) Shutdown(ctx context.Context) error {
 	return errors.Join(fmt.Errorf("guard: shutdown: %w: %s", context.Cause(ctx), strings.Join(notes, "; ")), g.leftError("shutdown"))
 }
 
-// Track makes work that holds no lock, or not all the time, count as running work of g until done is
-// called. [Guard.Shutdown] then waits for it, lets it take locks with the returned context and
-// cancels that context in the end, and [Cause] knows of the calls inside it. Track returns
-// [ErrClosed] where [Do] would.
-func (g *Guard) Track(ctx context.Context) (_ context.Context, done func(), _ error) {
-	if err := g.Err(); err != nil {
-		return nil, nil, err
-	}
-	c := &call{guard: g, ctx: ctx, outer: enclosing(ctx), plan: plainLock}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if c.barred() {
-		return nil, nil, ErrClosed
-	}
-	c.work, c.cancel = context.WithCancelCause(ctx)
-	g.working[c] = struct{}{}
-	g.busy++
-	return (*work)(c), func() {
-		if err := c.innerCause(); err != nil {
-			c.outer.noteInner(unnamed, err)
-		}
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		if !c.done {
-			c.done = true
-			c.cancel(nil)
-			delete(g.working, c)
-			g.leaveLocked()
-		}
-	}, nil
-}
-
 // stage says which calls a Guard accepts. It only rises.
 type stage int8
 
@@ -182,9 +150,8 @@ func (g *core) cancelWork() (names []string) {
 			continue
 		}
 		c.aborted = cmp.Or(c.aborted, &LostError{Name: c.name, Token: c.token(), Reason: LostShutdown})
-		if c.cancel(c.aborted); c.term != nil {
-			names = append(names, c.name)
-		}
+		c.cancel(c.aborted)
+		names = append(names, c.name)
 	}
 	return names
 }
@@ -198,12 +165,13 @@ func (c *call) wasAborted() bool {
 // stopRenewing lets the leases of running work expire, as MaxHold does, and returns their names.
 func (g *core) stopRenewing() (names []string) {
 	g.mu.Lock()
-	calls := slices.DeleteFunc(slices.Collect(maps.Keys(g.working)), func(c *call) bool { return c.done || c.term == nil })
+	calls := slices.DeleteFunc(slices.Collect(maps.Keys(g.working)), func(c *call) bool { return c.done })
 	g.mu.Unlock()
 	for _, c := range calls {
-		c.lose(c.term, LostShutdown, nil)
-		c.term.Drop()
-		names = append(names, c.name)
+		if names = append(names, c.name); c.term != nil {
+			c.lose(c.term, LostShutdown, nil)
+			c.term.Drop()
+		}
 	}
 	return names
 }
@@ -239,6 +207,7 @@ func (g *core) heldError(ctx context.Context) error {
 	var held []string
 	for c := range g.working {
 		if c.term == nil { // It is tracked work without a lock.
+			held = append(held, "\n\t"+c.name)
 			continue
 		}
 		since := time.Since(c.began) - c.waited

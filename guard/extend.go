@@ -46,6 +46,10 @@ func (g *Guard) describe(name string, at time.Time) Call {
 	return Call{Name: name, Class: g.label, Label: p.label, TTL: p.ttl, At: at, Places: p.places, MaxHold: p.maxHold}
 }
 
+// ReportEnd passes the result of a verb for n on to the work that ctx belongs to, for [Cause]. [Do]
+// does that itself, so only a verb that makes several calls, or may fail before the first, needs it.
+func ReportEnd(ctx context.Context, n Name, err error) { enclosing(ctx).noteInner(n.name, err) }
+
 // LoadSaved is [Load] without decoding. The result also has the store's time and the value's version.
 func LoadSaved(ctx context.Context, n Name) (Saved, error) {
 	if err := n.check(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
 )
@@ -31,7 +32,7 @@ func Classify(ctx context.Context, err error) Verdict {
 		return Succeeded
 	}
 	why := Cause(ctx)
-	if ctx.Err() == nil && cutShort(err) {
+	if endOf(ctx) == nil && cutShort(err) {
 		why = err
 	}
 	if lost, ok := errors.AsType[*LostError](why); why == nil || ok && lost.Reason == LostMaxHold {
@@ -44,10 +45,19 @@ func Classify(ctx context.Context, err error) Verdict {
 // has ended. Otherwise it is the error of a call inside the work that lost its lock, could not reach
 // the store or met a closed Guard, unless a later call for the same name had no such trouble.
 func Cause(ctx context.Context) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
+	if err := endOf(ctx); err != nil {
+		return err
 	}
 	return enclosing(ctx).innerCause()
+}
+
+// endOf is context.Cause, but does not wait for the timer of a deadline. Whatever has copied the
+// deadline, such as a database driver, may give up a moment before that fires.
+func endOf(ctx context.Context) error {
+	if deadline, ok := ctx.Deadline(); ok && ctx.Err() == nil && !time.Now().Before(deadline) {
+		return context.DeadlineExceeded
+	}
+	return context.Cause(ctx)
 }
 
 // cutShort reports whether err comes from the locks, as opposed to the work. A refused token means

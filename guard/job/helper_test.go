@@ -50,6 +50,7 @@ type member struct {
 	guard.Store
 	guard.Saver
 
+	locks       *guard.Guard
 	name        guard.Name
 	cut, noSave atomic.Bool
 	skew, delay atomic.Int64 // added to the store's time, and to each request for the lock
@@ -62,7 +63,7 @@ func (f *fleet) member(opts ...guard.Option) *member {
 	m.Saver, _ = guard.As[guard.Saver](f.store)
 	g, err := guard.New(m, append(opts, guard.Observe(f))...)
 	require.NoError(f.t, err)
-	m.name = g.Name("report")
+	m.locks, m.name = g, g.Name("report")
 	f.t.Cleanup(func() {
 		m.cut.Store(false)
 		require.NoError(f.t, g.Close(context.Background()))

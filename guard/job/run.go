@@ -21,7 +21,8 @@ import (
 // is closed or shutting down and fn has returned. Before that it returns only an error that waiting
 // cannot cure: a bad argument, a refused password or a store without saved values. Everything else
 // goes to [Status] and to observers. Without a [guard.Log] among them it is logged to slog.Default.
-func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) error {
+func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) (err error) {
+	defer func() { guard.ReportEnd(ctx, n, err) }()
 	r, err := newScheduled(ctx, n, s, fn, opts)
 	if err != nil {
 		return err
@@ -113,7 +114,8 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 // RunNow calls fn under the job's lock, with the present time in UTC as due, and returns its error.
 // It waits for a run in progress as [guard.Do] does. The run is recorded as manual and is never
 // repeated. It replaces no scheduled run: one that comes due meanwhile begins afterwards.
-func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due time.Time) error) error {
+func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due time.Time) error) (err error) {
+	defer func() { guard.ReportEnd(ctx, n, err) }()
 	r, err := newReplica(ctx, n, fn)
 	if err != nil {
 		return err

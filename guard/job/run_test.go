@@ -329,6 +329,8 @@ func TestBadArgumentsAreNamedAtOnce(t *testing.T) {
 			"option is nil":   job.Run(ctx, n, hourly, succeed, nil),
 			"CatchUp(0s)":     job.Run(ctx, n, hourly, succeed, job.CatchUp(0)),
 			"Retry(nil)":      job.Run(ctx, n, hourly, succeed, job.Retry(nil)),
+			"at least 1,":     job.Run(ctx, n, hourly, succeed, job.MaxInterruptions(0)),
+			"limits repeats":  job.Run(ctx, n, hourly, succeed, job.MaxInterruptions(2), job.AtMostOnce()),
 			"forbids":         job.Run(ctx, n, hourly, succeed, job.Retry(retry.Default), job.AtMostOnce()),
 		} {
 			require.ErrorIs(t, err, guard.ErrInvalid)

@@ -15,18 +15,25 @@ import (
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-// storedRecord has every field that package job stores. Such records are in users' stores, so do
+// storedRecord has every field that release 721cc7e stores. Such records are in users' stores, so do
 // not edit the file: add another one for new fields.
 //
 //go:embed testdata/record.json
 var storedRecord string
 
+// stoppedRecord has the fields for orderly stops and paused repeats.
+//
+//go:embed testdata/record-stopped.json
+var stoppedRecord string
+
 func TestStoredRecordIsRewrittenWithoutLoss(t *testing.T) {
-	record, ok := runs.Parse(storedRecord)
-	require.True(t, ok)
-	text, err := record.JSON()
-	require.NoError(t, err)
-	assert.JSONEq(t, storedRecord, string(text))
+	for _, stored := range []string{storedRecord, stoppedRecord} {
+		record, ok := runs.Parse(stored)
+		require.True(t, ok)
+		text, err := record.JSON()
+		require.NoError(t, err)
+		assert.JSONEq(t, stored, string(text))
+	}
 }
 
 func TestJobResumesFromAStoredRecord(t *testing.T) {

@@ -17,18 +17,21 @@ import (
 
 func TestJobRefusesWrongFlags(t *testing.T) {
 	for flags, says := range map[string]string{
-		"":                                          "--cron is missing",
-		"--cron=@never":                             "30 2 * *",
-		"--cron=@daily --tz=Berlin":                 "--tz Europe/Berlin",
-		"--cron=@daily --tz=Local":                  "--tz Europe/Berlin",
-		"--cron=@daily --tz=":                       "--tz Europe/Berlin",
-		"--cron=@daily --now":                       "--cron and --now",
-		"--cron=@daily --no-wait":                   "--no-wait needs --now",
-		"--cron=@daily --catch-up=0":                "at least 1s",
-		"--cron=@daily --retry=-1":                  "--retry -1",
-		"--cron=@daily --retry-delay=1s":            "needs --retry",
-		"--cron=@daily --retry=1 --retry-delay=-1s": "0 or more",
-		"--cron=@daily --retry=1 --at-most-once":    "exclude each other",
+		"":                                    "--cron is missing",
+		"--cron=@never":                       "30 2 * *",
+		"--cron=@daily --tz=Berlin":           "--tz Europe/Berlin",
+		"--cron=@daily --tz=Local":            "--tz Europe/Berlin",
+		"--cron=@daily --tz=":                 "--tz Europe/Berlin",
+		"--cron=@daily --now":                 "--cron and --now",
+		"--cron=@daily --no-wait":             "--no-wait needs --now",
+		"--cron=@daily --catch-up=0":          "at least 1s",
+		"--cron=@daily --retry=-1":            "--retry -1",
+		"--cron=@daily --max-interruptions=0": "at least 1",
+		"--now --max-interruptions=2":         "exclude each other",
+		"--cron=@daily --max-interruptions=2 --at-most-once": "exclude each other",
+		"--cron=@daily --retry-delay=1s":                     "needs --retry",
+		"--cron=@daily --retry=1 --retry-delay=-1s":          "0 or more",
+		"--cron=@daily --retry=1 --at-most-once":             "exclude each other",
 	} {
 		_, err := parse("job", strings.Fields(flags+" name -- true"))
 		assert.ErrorContains(t, err, says, flags)

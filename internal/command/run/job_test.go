@@ -124,6 +124,17 @@ func TestJobInterruptedByASignalIsRepeatedByAnotherReplica(t *testing.T) {
 	}
 }
 
+func TestJobCountsALostLockAgainstItsLimitButNoSignal(t *testing.T) {
+	f := newFleet(t)
+	p := f.shell(blocks, f.once("--max-interruptions=1")...)
+	p.next()
+	p.Signal(syscall.SIGTERM)
+	assert.Equal(t, 143, p.End())
+	assert.True(t, f.status().Runs[0].Stopped)
+	assert.Equal(t, 79, f.shell(`"$SELF" unlock "$HOLDFAST_NAME" --token $HOLDFAST_TOKEN`, f.once("--max-interruptions=1")...).End())
+	assert.Zero(t, f.shell("exit 1", f.once()...).End())
+}
+
 func TestJobAtMostOnceIsNotRepeated(t *testing.T) {
 	f := newFleet(t)
 	p := f.shell(blocks, f.once("--at-most-once")...)

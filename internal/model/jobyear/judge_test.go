@@ -75,7 +75,7 @@ func (w *world) judge() {
 				"%v is missed, although it could have begun before the next due time", due)
 			continue
 		}
-		w.judgeAttempts(due, attempts, calls)
+		w.judgeAttempts(due, w.expected[i+1:], attempts, calls)
 		if !within(w.disturbed, 0, start, start) {
 			require.Len(w, calls, 1, "%v", due)
 			require.NotEqual(w, job.Dead, outcome, "%v", due)
@@ -92,13 +92,19 @@ func (w *world) judge() {
 	}
 }
 
-func (w *world) judgeAttempts(due time.Time, attempts []job.Attempt, calls []call) {
+func (w *world) judgeAttempts(due time.Time, later []time.Time, attempts []job.Attempt, calls []call) {
 	limit := 3
 	if w.atMostOnce {
 		limit = 1
 	}
-	require.LessOrEqual(w, len(attempts), limit, "%v begins too often", due)
+	counted := 0
 	for i, a := range attempts {
+		// An orderly stop before the next due time does not count.
+		if w.atMostOnce || !a.Stopped || len(later) > 0 && !a.Ended.Before(later[0]) {
+			counted++
+		}
+		require.LessOrEqual(w, counted, limit, "%v begins too often", due)
+		require.True(w, !a.Stopped || len(calls) > 0 && calls[0].stopped, "no stop has interrupted %+v", a)
 		require.Equal(w, i+1, a.Number, "%+v", attempts)
 		want := []job.State{job.Dead} // Any outcome may have been lost with its process.
 		if len(calls) > 0 && calls[0].token == a.Token {
@@ -110,7 +116,7 @@ func (w *world) judgeAttempts(due time.Time, attempts []job.Attempt, calls []cal
 			calls = calls[1:]
 		}
 		require.Contains(w, want, a.State, "%+v", attempts)
-		require.Equal(w, a.State == job.Dead && a.Number < limit, a.Number < len(attempts),
+		require.Equal(w, a.State == job.Dead && counted < limit, a.Number < len(attempts),
 			"an attempt is repeated if and only if it was interrupted: %+v", attempts)
 	}
 	require.Empty(w, calls, "a call for %v is not recorded", due)

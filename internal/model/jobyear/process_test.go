@@ -62,6 +62,8 @@ type call struct {
 	began time.Time
 	token fence.Token
 	err   error
+
+	stopped bool // Its process was told to stop.
 }
 
 var errWork = errors.New("the report has failed")
@@ -78,6 +80,7 @@ func (p *process) work(ctx context.Context, due time.Time) error {
 	if c.err = w.occupy(ctx, p, length); c.err == nil && due.Unix()%11 == 0 {
 		c.err = errWork
 	}
+	c.stopped = context.Cause(ctx) == context.Canceled //nolint:errorlint // A loss has another cause.
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.calls[due.UTC()] = append(w.calls[due.UTC()], c)

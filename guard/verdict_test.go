@@ -1,0 +1,175 @@
+package guard_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/runs"
+)
+
+func TestClassify(t *testing.T) {
+	lost, overran := &guard.LostError{Reason: guard.LostDeadline}, &guard.LostError{Reason: guard.LostMaxHold}
+	for _, tc := range []struct {
+		name       string
+		cause, err error
+		want       guard.Verdict
+	}{
+		{"nil", nil, nil, guard.Succeeded},
+		{"nil after a cancellation", context.Canceled, nil, guard.Succeeded},
+		{"nil after a loss", lost, nil, guard.Succeeded},
+		{"its own error", nil, errWork, guard.Failed},
+		{"its own timeout", nil, context.DeadlineExceeded, guard.Failed},
+		{"a held lock", nil, &guard.HeldError{}, guard.Failed},
+		{"a nested lock", nil, guard.ErrNested, guard.Failed},
+		{"a bad name", nil, guard.ErrInvalid, guard.Failed},
+		{"MaxHold", overran, context.Canceled, guard.Failed},
+		{"MaxHold in an outage", overran, broken(), guard.Failed},
+		{"an inner MaxHold", nil, errors.Join(context.Canceled, overran), guard.Failed},
+		{"a cancellation", context.Canceled, errWork, guard.Interrupted},
+		{"a deadline", context.DeadlineExceeded, errWork, guard.Interrupted},
+		{"a loss", lost, errWork, guard.Interrupted},
+		{"a loss after an inner MaxHold", lost, overran, guard.Interrupted},
+		{"an inner loss", nil, fmt.Errorf("billing: %w", lost), guard.Interrupted},
+		{"an inner outage", nil, broken(), guard.Interrupted},
+		{"a closed Guard", nil, guard.ErrClosed, guard.Interrupted},
+		{"a refused token", nil, &fence.StaleError{}, guard.Interrupted},
+	} {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		if tc.cause != nil {
+			cancel(tc.cause)
+		}
+		assert.Equal(t, tc.want, guard.Classify(ctx, tc.err), tc.name)
+		cancel(nil)
+	}
+}
+
+type overdue struct{ context.Context }
+
+func (overdue) Deadline() (time.Time, bool) { return time.Now(), true }
+
+func TestADeadlineCountsBeforeItsTimerHasFired(t *testing.T) {
+	assert.Equal(t, guard.Interrupted, guard.Classify(overdue{t.Context()}, errWork))
+}
+
+func TestClassifyKnowsOfInnerCallsWhoseErrorsAreHidden(t *testing.T) {
+	type scene struct {
+		*guard.Guard
+		refused func(context.Context, string) // It makes a call during an outage.
+	}
+	for _, tc := range []struct {
+		name  string
+		inner func(context.Context, scene)
+		want  guard.Verdict
+	}{
+		{"an outage", func(ctx context.Context, s scene) { s.refused(ctx, "a") }, guard.Interrupted},
+		{"an outage and a retry", func(ctx context.Context, s scene) { s.refused(ctx, "a"); _ = guard.Do(ctx, s.Name("a"), nothing) }, guard.Failed},
+		{"an outage and another name", func(ctx context.Context, s scene) { s.refused(ctx, "a"); _ = guard.Do(ctx, s.Name("b"), nothing) }, guard.Interrupted},
+		{"an outage of somebody else", func(_ context.Context, s scene) { s.refused(context.Background(), "a") }, guard.Failed},
+		{"more outages than are remembered", func(ctx context.Context, s scene) {
+			for i := range 1100 {
+				s.refused(ctx, strconv.Itoa(i))
+			}
+			for i := range 1099 {
+				_ = guard.Do(ctx, s.Name(strconv.Itoa(i)), nothing)
+			}
+		}, guard.Interrupted},
+		{"an outage two levels down", func(ctx context.Context, s scene) {
+			_ = guard.Do(ctx, s.Name("b"), func(ctx context.Context) error { s.refused(ctx, "a"); return errWork })
+		}, guard.Interrupted},
+		{"an outage that the level between has coped with", func(ctx context.Context, s scene) {
+			_ = guard.Do(ctx, s.Name("b"), func(ctx context.Context) error { s.refused(ctx, "a"); return nil })
+		}, guard.Failed},
+		{"an outage under Acquire", func(ctx context.Context, s scene) {
+			lock, _ := guard.Acquire(ctx, s.Name("b"))
+			s.refused(lock.Context(), "a")
+			_ = lock.Release()
+		}, guard.Interrupted},
+		{"an outage under Track", func(ctx context.Context, s scene) {
+			ctx, done, _ := s.Track(ctx)
+			s.refused(ctx, "a")
+			done()
+		}, guard.Interrupted},
+		{"MaxHold", func(ctx context.Context, s scene) {
+			_ = guard.Do(ctx, s.With(guard.MaxHold(time.Second)).Name("a"), untilDone)
+		}, guard.Failed},
+		{"a timeout of its own", func(ctx context.Context, s scene) {
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			_ = guard.Do(ctx, s.Name("a"), untilDone)
+		}, guard.Failed},
+	} {
+		bubble(t, func(t *testing.T) {
+			store := newFaults()
+			s := scene{Guard: newGuard(t, store)}
+			s.refused = func(ctx context.Context, name string) {
+				store.mode.Store(refuses)
+				defer store.mode.Store(passes)
+				_, err := guard.Try(ctx, s.Name(name), nothing)
+				require.ErrorIs(t, err, guard.ErrUnavailable)
+			}
+			require.NoError(t, guard.Do(t.Context(), newGuard(t, memstore.New()).Name("outer"), func(ctx context.Context) error {
+				tc.inner(ctx, s)
+				assert.Equal(t, tc.want, guard.Classify(ctx, errWork), tc.name)
+				return nil
+			}))
+			require.NoError(t, s.Close(t.Context()))
+		})
+	}
+}
+
+// unreadable is a store whose saved values are out of reach.
+type unreadable struct{ *memstore.Store }
+
+func (unreadable) Load(context.Context, guard.Lease) (guard.Saved, error) {
+	return guard.Saved{}, broken()
+}
+
+func (unreadable) Save(context.Context, guard.Lease, guard.Saved) (guard.Version, error) {
+	return guard.Version{}, broken()
+}
+
+func TestCauseKnowsOfReadsAndWritesThatFailed(t *testing.T) {
+	for _, call := range []func(context.Context, guard.Name){
+		func(ctx context.Context, n guard.Name) { _, _, _ = guard.Load[int](ctx, n) },
+		func(ctx context.Context, n guard.Name) { _ = guard.Save(ctx, n, time.Hour, 1) },
+	} {
+		bubble(t, func(t *testing.T) {
+			n := newGuard(t, unreadable{memstore.New()}).Name("a")
+			require.NoError(t, guard.Do(t.Context(), n, func(ctx context.Context) error {
+				call(ctx, n)
+				assert.ErrorIs(t, guard.Cause(ctx), errNetwork)
+				return nil
+			}))
+		})
+	}
+}
+
+func TestOncePerRecordsAnInterruptedRunAsDead(t *testing.T) {
+	for err, want := range map[error]struct {
+		state   runs.State
+		verdict guard.Verdict
+	}{errWork: {runs.Failed, guard.Failed}, guard.ErrClosed: {runs.Dead, guard.Interrupted}} {
+		bubble(t, func(t *testing.T) {
+			seen := &recorder{}
+			n := newGuard(t, memstore.New(), guard.Observe(seen)).Name("a")
+			_, got := guard.OncePer(t.Context(), n, time.Hour, func(context.Context) error { return err })
+			require.ErrorIs(t, got, err)
+			saved, got := guard.LoadSaved(t.Context(), n)
+			require.NoError(t, got)
+			run := runs.Latest(saved.Value, saved.Time)
+			assert.Equal(t, want.state, run.State)
+			assert.False(t, run.Vanished())
+			assert.Equal(t, want.verdict, seen.events[len(seen.events)-1].Verdict)
+		})
+	}
+}

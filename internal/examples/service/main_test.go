@@ -1,0 +1,76 @@
+package main
+
+import (
+	"bufio"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/job"
+	"github.com/holdfast-go/holdfast/guard/redisstore"
+	"github.com/holdfast-go/holdfast/internal/redistest"
+)
+
+// The test binary is the service as well.
+func TestMain(m *testing.M) {
+	if os.Getenv("HTTP_ADDR") != "" {
+		main()
+		return
+	}
+	os.Exit(m.Run())
+}
+
+func TestSIGTERMLetsARequestAndARunFinishAndEndsTheTerm(t *testing.T) {
+	server := redistest.Start(t)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	require.NoError(t, listener.Close())
+	service := exec.Command(os.Args[0])
+	service.Env = append(os.Environ(), "REDIS_ADDR="+server.Addr(), "HTTP_ADDR="+listener.Addr().String())
+	service.Stderr = t.Output()
+	output, err := service.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, service.Start())
+	done, err := redistest.Reap(service.Process)
+	require.NoError(t, err)
+	t.Cleanup(done)
+	lines, said := bufio.NewScanner(output), map[string]bool{}
+	await := func(line string) {
+		for !said[line] {
+			require.True(t, lines.Scan(), "the service has ended before %q", line)
+			said[lines.Text()] = true
+		}
+	}
+
+	await("term began")
+	await("account a began")
+	status := make(chan int, 1)
+	go func() {
+		defer close(status)
+		response, err := http.Post("http://"+listener.Addr().String()+"/orders/42/pay", "", nil)
+		if assert.NoError(t, err) {
+			defer response.Body.Close()
+			status <- response.StatusCode
+		}
+	}()
+	await("payment began")
+	require.NoError(t, service.Process.Signal(syscall.SIGTERM))
+	await("term ended")
+	await("account c ended")
+	assert.Equal(t, http.StatusCreated, <-status)
+	require.NoError(t, service.Wait())
+
+	store, err := redisstore.New(server.Client(t))
+	require.NoError(t, err)
+	require.NoError(t, store.List(t.Context(), func(s guard.State) bool { return assert.Fail(t, "a name is still taken", s.Name) }))
+	jobs, err := job.List(t.Context(), store)
+	require.NoError(t, err)
+	assert.Equal(t, job.Succeeded, jobs[0].State)
+}
