@@ -81,7 +81,9 @@ func runUnder(ctx context.Context, names []Name, fn func(context.Context) error)
 	defer func() {
 		cancel(nil)
 		if err = finishAll(calls, returned, err); ran {
-			calls[len(calls)-1].noteEnd(err)
+			for _, c := range calls {
+				c.noteEnd(err)
+			}
 		}
 	}()
 	for _, n := range names {

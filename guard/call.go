@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
@@ -25,6 +26,7 @@ type call struct {
 	seen  *seen        // nil without observers
 	term  *renew.Lease // has a lock of its own
 	own   renew.Lease  // is the first term
+	nest  atomic.Pointer[nest]
 
 	work   context.Context // of the work, and before that of the request for the lease
 	cancel context.CancelCauseFunc
@@ -43,9 +45,8 @@ type call struct {
 	attempts int32
 	nth      int32 // holder of the grant in this process, from 0
 
-	coolDown *coolDown        // nil for none
-	writes   *writes          // nil before the first one
-	inner    map[string]error // the calls inside the work that were cut short, by name
+	coolDown *coolDown // nil for none
+	writes   *writes   // nil before the first one
 
 	lease  Lease
 	first  fence.Token   // the token of the first holder
@@ -88,7 +89,11 @@ func acquire(ctx context.Context, n Name, wait time.Duration, p *plan) (*call, e
 		err = c.take()
 	}
 	if err != nil {
-		c.outer.noteInner(c.name, err)
+		if c.settledBy(err) {
+			c.noteEnd(nil)
+		} else {
+			c.noteEnd(err)
+		}
 		c.tellRefused(err)
 		return nil, err
 	}

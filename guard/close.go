@@ -162,7 +162,7 @@ func (c *call) wasAborted() bool {
 	return c.aborted != nil
 }
 
-// stopRenewing lets the leases of running work expire, as MaxHold does, and returns their names.
+// stopRenewing lets the leases of running work expire, and returns their names.
 func (g *core) stopRenewing() (names []string) {
 	g.mu.Lock()
 	calls := slices.DeleteFunc(slices.Collect(maps.Keys(g.working)), func(c *call) bool { return c.done })
@@ -170,7 +170,6 @@ func (g *core) stopRenewing() (names []string) {
 	for _, c := range calls {
 		if names = append(names, c.name); c.term != nil {
 			c.lose(c.term, LostShutdown, nil)
-			c.term.Drop()
 		}
 	}
 	return names

@@ -48,7 +48,11 @@ func (g *Guard) describe(name string, at time.Time) Call {
 
 // ReportEnd passes the result of a verb for n on to the work that ctx belongs to, for [Cause]. [Do]
 // does that itself, so only a verb that makes several calls, or may fail before the first, needs it.
-func ReportEnd(ctx context.Context, n Name, err error) { enclosing(ctx).noteInner(n.name, err) }
+func ReportEnd(ctx context.Context, n Name, err error) {
+	if n.check() == nil {
+		enclosing(ctx).noteInner(n.guard.keyOf("", n.name), err)
+	}
+}
 
 // LoadSaved is [Load] without decoding. The result also has the store's time and the value's version.
 func LoadSaved(ctx context.Context, n Name) (Saved, error) {
@@ -56,7 +60,7 @@ func LoadSaved(ctx context.Context, n Name) (Saved, error) {
 		return Saved{}, err
 	}
 	saved, err := load(ctx, n)
-	enclosing(ctx).noteInner(valueOf+n.name, err)
+	enclosing(ctx).noteInner(n.guard.keyOf("Load", n.name), err)
 	return saved, err
 }
 

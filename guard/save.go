@@ -82,7 +82,7 @@ func write(ctx context.Context, n Name, text string, keep time.Duration) error {
 		return c.lostError()
 	}
 	err := c.save(ctx, text, keep)
-	enclosing(ctx).noteInner(writeTo+n.name, err)
+	enclosing(ctx).noteInner(n.guard.keyOf("Save", n.name), err)
 	return err
 }
 

@@ -169,7 +169,7 @@ func TestShutdownWaitsForTrackedWork(t *testing.T) {
 		require.ErrorIs(t, untilDone(ctx), guard.ErrClosed)
 		done()
 		done()
-		require.ErrorIs(t, <-stopped, context.DeadlineExceeded)
+		require.ErrorContains(t, <-stopped, `deadline exceeded: cancelled the work under ["{tracked work}"]`)
 	})
 }
 

@@ -7,7 +7,8 @@ const tracked = "{tracked work}"
 
 // Track makes work that holds no lock, or not all the time, count as running work of g until done is
 // called. [Guard.Shutdown] then waits for it, lets it take locks with the returned context and
-// cancels that context in the end, and [Cause] knows of the calls inside it. Track returns
+// cancels that context in the end, and [Cause] knows of the calls inside it. The context also ends
+// when a lock that ctx is under is lost, even through context.WithoutCancel. Track returns
 // [ErrClosed] where [Do] would.
 func (g *Guard) Track(ctx context.Context) (_ context.Context, done func(), _ error) {
 	if err := g.Err(); err != nil {
@@ -15,12 +16,19 @@ func (g *Guard) Track(ctx context.Context) (_ context.Context, done func(), _ er
 	}
 	c := &call{guard: g, name: tracked, ctx: ctx, outer: enclosing(ctx), plan: plainLock}
 	if !c.track() {
-		c.outer.noteInner(unnamed, ErrClosed)
+		c.outer.noteInner(innerKey{}, ErrClosed)
 		return nil, nil, ErrClosed
 	}
+	var stops []func() bool
+	for outer := c.outer; outer != nil; outer = outer.outer {
+		stops = append(stops, outer.cancelAtLoss(c.cancel))
+	}
 	return (*work)(c), func() {
+		for _, stop := range stops {
+			stop()
+		}
 		if err := c.innerCause(); err != nil {
-			c.outer.noteInner(unnamed, err)
+			c.outer.noteInner(innerKey{}, err)
 		}
 		g.mu.Lock()
 		defer g.mu.Unlock()
@@ -31,6 +39,17 @@ func (g *Guard) Track(ctx context.Context) (_ context.Context, done func(), _ er
 			g.leaveLocked()
 		}
 	}, nil
+}
+
+// cancelAtLoss calls cancel when c's lease is lost, or at once if it is already.
+func (c *call) cancelAtLoss(cancel context.CancelCauseFunc) (stop func() bool) {
+	lost := c.ensureNest().lost
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	if c.lost != nil {
+		cancel(c.lost)
+	}
+	return context.AfterFunc(lost, func() { cancel(context.Cause(lost)) })
 }
 
 func (c *call) track() (accepted bool) {

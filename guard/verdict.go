@@ -3,8 +3,6 @@ package guard
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
@@ -43,7 +41,7 @@ func Classify(ctx context.Context, err error) Verdict {
 
 // Cause returns why the work that got ctx may be unfinished, or nil. That is context.Cause if ctx
 // has ended. Otherwise it is the error of a call inside the work that lost its lock, could not reach
-// the store or met a closed Guard, unless a later call for the same name had no such trouble.
+// the store or met a closed Guard, unless a later call for the same name has succeeded.
 func Cause(ctx context.Context) error {
 	if err := endOf(ctx); err != nil {
 		return err
@@ -64,63 +62,4 @@ func endOf(ctx context.Context) error {
 // that the lock was lost.
 func cutShort(err error) bool {
 	return errors.Is(err, ErrLost) || errors.Is(err, ErrUnavailable) || errors.Is(err, ErrClosed) || errors.Is(err, fence.ErrStale)
-}
-
-// enclosing returns the innermost call whose work ctx belongs to, or nil.
-func enclosing(ctx context.Context) *call {
-	c, _ := ctx.Value(callKey{}).(*call)
-	return c
-}
-
-// These prefixes keep a successful read from clearing a failed write or lock. No name has braces.
-const valueOf, writeTo = "{load}", "{save}"
-
-// unnamed stands for calls whose trouble no later call clears.
-const unnamed = ""
-
-// maxInner bounds the names that a call remembers, since a leader may work for months.
-const maxInner = 1024
-
-// noteInner stores how a call for name has ended inside c's work. c may be nil.
-func (c *call) noteInner(name string, err error) {
-	if c == nil {
-		return
-	}
-	short := cutShort(err)
-	c.guard.mu.Lock()
-	defer c.guard.mu.Unlock()
-	switch {
-	case !short:
-		delete(c.inner, name)
-	case c.inner == nil:
-		c.inner = map[string]error{name: err}
-	case len(c.inner) < maxInner:
-		c.inner[name] = err
-	default:
-		c.inner[unnamed] = err
-	}
-}
-
-// innerCause returns one of the errors that noteInner has stored. c may be nil.
-func (c *call) innerCause() error {
-	if c == nil {
-		return nil
-	}
-	c.guard.mu.Lock()
-	defer c.guard.mu.Unlock()
-	if len(c.inner) == 0 {
-		return nil
-	}
-	return c.inner[slices.Min(slices.Collect(maps.Keys(c.inner)))]
-}
-
-// noteEnd passes the end of c's work on to the work around it, even if err hides what cut it short.
-func (c *call) noteEnd(err error) {
-	if c.outer == nil {
-		return
-	}
-	if err != nil && !cutShort(err) {
-		err = c.innerCause()
-	}
-	c.outer.noteInner(c.name, err)
 }

@@ -74,6 +74,14 @@ func TestClassifyKnowsOfInnerCallsWhoseErrorsAreHidden(t *testing.T) {
 		{"an outage", func(ctx context.Context, s scene) { s.refused(ctx, "a") }, guard.Interrupted},
 		{"an outage and a retry", func(ctx context.Context, s scene) { s.refused(ctx, "a"); _ = guard.Do(ctx, s.Name("a"), nothing) }, guard.Failed},
 		{"an outage and another name", func(ctx context.Context, s scene) { s.refused(ctx, "a"); _ = guard.Do(ctx, s.Name("b"), nothing) }, guard.Interrupted},
+		{"an outage and a retry that fails", func(ctx context.Context, s scene) {
+			s.refused(ctx, "a")
+			_ = guard.Do(ctx, s.Name("a"), func(context.Context) error { return errWork })
+		}, guard.Interrupted},
+		{"an outage and its name in another store", func(ctx context.Context, s scene) {
+			s.refused(ctx, "a")
+			_ = guard.Do(ctx, newGuard(t, memstore.New()).Name("a"), nothing)
+		}, guard.Interrupted},
 		{"an outage of somebody else", func(_ context.Context, s scene) { s.refused(context.Background(), "a") }, guard.Failed},
 		{"more outages than are remembered", func(ctx context.Context, s scene) {
 			for i := range 1100 {

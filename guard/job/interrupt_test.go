@@ -84,6 +84,7 @@ func TestOrderlyStopsCountOnlyAfterTheNextDueTime(t *testing.T) {
 			f.run(hourly, takes(time.Hour)).stop()
 		}
 		assert.True(t, f.status().Runs[0].Stopped)
+		assert.WithinDuration(t, time.Now(), f.status().RetryAt, 0)
 		f.at("2h")
 		for range 4 {
 			f.run(hourly, takes(time.Hour)).stop()

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,10 +39,10 @@ func (s State) Healthy() bool { return s == Running || s == Succeeded || s == Sc
 // Info is what the store knows about a job. Times are in UTC, and zero if there is none.
 type Info struct {
 	Name        string    `json:"name"`
-	State       State     `json:"state"`         // empty if the name has no record
-	Schedule    string    `json:"schedule"`      // the newest one; empty if the job has only run by hand
-	Next        time.Time `json:"next,omitzero"` // the first due time that nobody has taken
-	RetryAt     time.Time `json:"retry_at,omitzero"`
+	State       State     `json:"state"`                 // empty if the name has no record
+	Schedule    string    `json:"schedule"`              // the newest one; empty if the job has only run by hand
+	Next        time.Time `json:"next,omitzero"`         // the first due time that nobody has taken
+	RetryAt     time.Time `json:"retry_at,omitzero"`     // from when a failed or interrupted run is repeated
 	LastSuccess time.Time `json:"last_success,omitzero"` // when that run ended
 	Runs        []Attempt `json:"runs"`                  // the last 20, the newest first
 	Time        time.Time `json:"time"`                  // the store's, when this was read
@@ -186,6 +187,9 @@ func summarize(name string, r record, now time.Time) Info {
 	info := Info{
 		Name: name, Schedule: r.current().Text, Next: r.next(), RetryAt: r.Job.Open.At,
 		LastSuccess: r.Job.LastSuccess, Runs: make([]Attempt, 0, len(r.Runs)), Time: now,
+	}
+	if open := r.Job.Open; open.Attempts > 0 && open.At.IsZero() && !r.running() { // The first replica that looks repeats it.
+		info.RetryAt = cmp.Or(r.Last().Ended, now)
 	}
 	for _, run := range r.Runs {
 		if run.Begun() {

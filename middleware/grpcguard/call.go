@@ -1,6 +1,7 @@
 package grpcguard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -33,19 +34,22 @@ func (c call) run(ctx context.Context, req any, work func(context.Context) error
 	if err != nil {
 		return c.refuse(ctx, err)
 	}
-	var ran, mine, cutShort bool
-	var own error
+	var ran, mine bool
+	var own, inside error
 	err = guard.Do(ctx, n.Wait(c.patience(ctx)), func(ctx context.Context) error {
 		ran = true
 		own = work(ctx)
 		mine = presented(ctx, own)
-		cutShort = ctx.Err() == nil && guard.Classify(ctx, own) == guard.Interrupted
+		// The end of the call's own context is left out, since gRPC has codes for that.
+		if detached := context.WithoutCancel(ctx); ctx.Err() == nil && guard.Classify(detached, own) == guard.Interrupted {
+			inside = cmp.Or(guard.Cause(detached), own)
+		}
 		return own
 	})
 	if err != nil && !ran {
 		return c.refuse(ctx, err)
 	}
-	return c.answer(err, own, mine, cutShort)
+	return c.answer(err, own, inside, mine)
 }
 
 // checkName finds the names that no verb accepts, so that an ErrInvalid after it
@@ -93,12 +97,13 @@ func (c call) refuse(ctx context.Context, err error) error {
 }
 
 // answer is the one to a call that ran: err is what the lock made of own, which
-// is what the handler returned. cutShort says that a call inside the handler has interrupted it.
-func (c call) answer(err, own error, mine, cutShort bool) error {
+// is what the handler returned. inside is the error of a call that has interrupted it, or nil.
+func (c call) answer(err, own, inside error, mine bool) error {
 	gone := errors.Is(err, guard.ErrLost)
 	st, has := status.FromError(own)
 	misleads := own != nil && has && saysNotRun(st) // it is that of a call that the handler made
-	if gone || misleads || cutShort && !has || errors.Is(own, fence.ErrStale) {
+	cutShort := inside != nil && !has
+	if gone || misleads || cutShort || errors.Is(inside, guard.ErrLost) || errors.Is(own, fence.ErrStale) {
 		c.pushBack(-1)
 	}
 	// A cancellation is what work does when its context ends, not what it chose.
@@ -118,7 +123,7 @@ func (c call) answer(err, own error, mine, cutShort bool) error {
 		return missing.fail(own, 0)
 	case errors.Is(own, guard.ErrNested):
 		return nested.fail(own, 0)
-	case cutShort && !has:
+	case cutShort:
 		return interrupted.fail(own, 0)
 	}
 	return own

@@ -41,8 +41,8 @@
 // again, up to 1 s. The client thus gets ABORTED instead of sleeping into DEADLINE_EXCEEDED.
 // RetryInfo still has the delay. [Status] maps errors for code outside the interceptors.
 //
-// A status that the handler chose stays as it is, even if the lease was lost: then pushback -1 is
-// added. An error of the handler that has no status, or the status CANCELLED, is not its choice: it
+// A status that the handler chose stays as it is, even if its lease or that of a lock inside it was
+// lost: then pushback -1 is added. An error of the handler that has no status, or the status CANCELLED, is not its choice: it
 // becomes the INTERNAL above if the lease was lost, since CANCELLED would say that the client did
 // it. Without a status, fence.ErrMissing and guard.ErrNested become INTERNAL. fence.ErrStale
 // becomes INTERNAL with pushback -1, or ABORTED if the client sent the refused token. If the

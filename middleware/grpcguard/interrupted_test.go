@@ -3,12 +3,14 @@ package grpcguard_test
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	testpb "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
@@ -35,4 +37,24 @@ func TestAnInterruptedHandlerIsInternalUnlessItChoseAStatus(t *testing.T) {
 		})
 		assert.Equal(t, want, status.Code(err))
 	}
+}
+
+func TestAStatusAfterALostInnerLockForbidsARetry(t *testing.T) {
+	w := start(t, setup{client: []grpc.DialOption{grpc.WithDefaultServiceConfig(`{"methodConfig": [{"name": [{}], "retryPolicy":
+		{"maxAttempts": 3, "initialBackoff": "0.01s", "maxBackoff": "0.01s", "backoffMultiplier": 1, "retryableStatusCodes": ["UNAVAILABLE"]}}]}`)}})
+	w.store.release = func(ctx context.Context, l guard.Lease) error {
+		if err := w.store.Store.Release(ctx, l); l.Name != "stock" {
+			return err
+		}
+		return over(l)
+	}
+	var runs atomic.Int32
+	w.unary = func(ctx context.Context, _ *testpb.SimpleRequest) error {
+		err := guard.Do(ctx, w.locks.Name("stock"), func(context.Context) error { runs.Add(1); return nil })
+		assert.ErrorIs(t, err, guard.ErrLost)
+		return status.Error(codes.Unavailable, "the stock is not available")
+	}
+	_, err := w.call(t.Context(), t, unary)
+	assert.Equal(t, codes.Unavailable, status.Code(err))
+	assert.EqualValues(t, 1, runs.Load(), "runs of the work")
 }

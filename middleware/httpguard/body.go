@@ -25,6 +25,11 @@ func ReadAhead(limit int64) Option {
 // received is how much of a body net/http takes in over HTTP/2 before anybody reads it.
 const received = 1 << 20
 
+// buffered is a body that has been read to its end.
+type buffered struct{ *bytes.Reader }
+
+func (buffered) Close() error { return nil }
+
 // readAhead returns the body for the handler, of which up to limit bytes are in memory, and
 // whether the handler will have to wait for the rest.
 func readAhead(r *http.Request, limit int64) (body io.ReadCloser, more bool, err error) {
@@ -44,7 +49,7 @@ func readAhead(r *http.Request, limit int64) (body io.ReadCloser, more bool, err
 		return nil, false, unreadable(r, err)
 	}
 	if int64(len(head)) <= limit {
-		return io.NopCloser(bytes.NewReader(head)), false, nil
+		return buffered{bytes.NewReader(head)}, false, nil
 	}
 	return struct {
 		io.Reader

@@ -107,7 +107,8 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		m.refuse(w, r, err)
 		return
 	}
-	out := &writer{ResponseWriter: w, head: r.Method == http.MethodHead}
+	_, read := body.(buffered)
+	out := &writer{ResponseWriter: w, head: r.Method == http.MethodHead, read: read}
 	before := maps.Clone(w.Header())
 	var ran, ended, aborted bool
 	err = guard.Do(r.Context(), name.Wait(m.patience(r.Context(), began, more)), func(ctx context.Context) error {
@@ -137,6 +138,7 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		out.breakOff()
 	default:
 		replace(w.Header(), before) // the handler's describe another answer
+		noteLost(r)
 		m.respond(w, r, err)
 		out.ResponseWriter, out.over = answered{}, true
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -113,14 +114,23 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // serveFirst runs the handler. It stores the outcome before the client sees it, so that an
 // immediate repeat is replayed and not refused.
 func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body []byte, c *claim) {
-	ctx, cancel := withoutHangUp(c.work, r.Context())
-	defer cancel()
-	if ctx.Err() != nil { // The handler could only fail, and that failure would be replayed.
+	// The handler is tracked apart from the claim, whose own lock may be lost without harm to it.
+	work, done, err := m.locks.Track(c.ctx)
+	if err != nil {
 		c.finish(nil)
-		m.refuse(w, r, notProcessed(context.Cause(ctx)))
+		m.refuse(w, r, err)
 		return
 	}
-	ctx = context.WithValue(ctx, claimedKey(c.name.String()), true)
+	defer done()
+	ctx, cancel := withoutHangUp(work, r.Context())
+	defer cancel()
+	if cause := guard.Cause(ctx); cause != nil { // The handler could only fail, and that failure would be replayed.
+		c.finish(nil)
+		m.refuse(w, r, notProcessed(cause))
+		return
+	}
+	var lost atomic.Bool
+	ctx = context.WithValue(context.WithValue(ctx, claimedKey(c.name.String()), true), lostKey{}, &lost)
 	inner := r.WithContext(context.WithValue(ctx, begunKey{}, true))
 	inner.Body = bodyOf(body)
 	defer handBack(r, inner)
@@ -134,8 +144,9 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body []b
 	}()
 	m.next.ServeHTTP(out, inner)
 	unknown := out.out.unfinished(ctx)
-	free := unknown == nil && m.freesKey(out)
+	free := unknown == nil && m.freesKey(out, lost.Load())
 	returned = true
+	done()
 	switch {
 	case unknown != nil:
 		c.finish(c.record(stateUnknown))

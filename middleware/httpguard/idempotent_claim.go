@@ -45,8 +45,7 @@ type claim struct {
 	request, id string
 	lock        *guard.Lock
 
-	work context.Context // It lasts until the outcome is stored, even if the lock is lost before that.
-	done func()
+	done func() // It ends the tracking of ctx, which lasts until the outcome is stored.
 }
 
 func newClaim(ctx context.Context, name guard.Name, keep time.Duration, request string) *claim {
@@ -78,10 +77,12 @@ func (c *claim) begin(locks *guard.Guard) (*response, error) {
 	if c.decidedBy(earlier) {
 		return c.answer(earlier)
 	}
-	if c.work, c.done, err = locks.Track(c.ctx); err != nil {
+	tracked, done, err := locks.Track(c.ctx)
+	if err != nil {
 		return nil, err
 	}
-	if c.lock, err = guard.Acquire(c.work, c.name); err == nil {
+	c.ctx, c.done = context.WithoutCancel(tracked), done
+	if c.lock, err = guard.Acquire(c.ctx, c.name); err == nil {
 		return c.beginLocked()
 	}
 	c.done()
@@ -177,7 +178,7 @@ func (c *claim) finish(outcome *record) {
 }
 
 func (c *claim) persist(outcome *record) error {
-	ctx, cancel := context.WithTimeout(c.work, persistFor)
+	ctx, cancel := context.WithTimeout(c.ctx, persistFor)
 	defer cancel()
 	// The lease still stands when Shutdown cancels the work, so the outcome can be saved.
 	held, stop := endingFor(context.WithoutCancel(c.lock.Context()), c.lock.Context(), func(cause error) bool {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync/atomic"
 
 	"github.com/holdfast-go/holdfast/guard"
 )
@@ -21,8 +22,18 @@ func FreeKeyIf(f func(status int, header http.Header) bool) Option {
 	return func(m *route) { m.frees = append(m.frees, f) }
 }
 
+// lostKey leads to a flag of the Idempotent around a request, see noteLost.
+type lostKey struct{}
+
+// noteLost tells an Idempotent around r that the response stands for an unknown outcome.
+func noteLost(r *http.Request) {
+	if lost, ok := r.Context().Value(lostKey{}).(*atomic.Bool); ok {
+		lost.Store(true)
+	}
+}
+
 // freesKey reports whether the handler's response declares that it did nothing.
-func (m *idempotent) freesKey(c *capture) bool {
+func (m *idempotent) freesKey(c *capture, lost bool) bool {
 	status, header := c.chosen()
 	switch status {
 	case http.StatusTemporaryRedirect, http.StatusPermanentRedirect: // The client sends the same key to the new path.
@@ -33,7 +44,7 @@ func (m *idempotent) freesKey(c *capture) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(m.frees, func(f func(int, http.Header) bool) bool { return f(status, header.Clone()) })
+	return !lost && slices.ContainsFunc(m.frees, func(f func(int, http.Header) bool) bool { return f(status, header.Clone()) })
 }
 
 // FreeKey deletes what [Idempotent] has stored for one Idempotency-Key, so that the next request with
@@ -42,9 +53,9 @@ func (m *idempotent) freesKey(c *capture) bool {
 // what the caller function returned for that client.
 //
 // found is false if nothing was stored, which may mean that an argument is wrong. While the first
-// request holds its lock, FreeKey returns guard.ErrHeld and changes nothing. A handler whose replica
-// is cut off from the store has no lock and may still be running. A malformed key or an empty caller
-// is a guard.ErrInvalid.
+// request holds its lock, FreeKey returns guard.ErrHeld and changes nothing. A handler that has lost
+// that lock, by an outage or MaxHold, may still be running, and its response is stored when it
+// arrives unless the key is in use again. A malformed key or an empty caller is a guard.ErrInvalid.
 func FreeKey(ctx context.Context, locks *guard.Guard, key string, caller ...string) (found bool, err error) {
 	if locks == nil {
 		return false, fmt.Errorf("%w: FreeKey: the guard is nil", guard.ErrInvalid)

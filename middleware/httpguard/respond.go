@@ -46,6 +46,9 @@ type problem struct {
 // not processed, but the handler has already begun.
 func Error(w http.ResponseWriter, r *http.Request, err error) {
 	p := problemOf(r, err)
+	if p.Code == "lost" || p.Code == "fence_stale" && p.Status == http.StatusInternalServerError {
+		noteLost(r)
+	}
 	h := w.Header()
 	h.Del("Content-Length") // may be the handler's
 	h.Set("Cache-Control", "no-store")

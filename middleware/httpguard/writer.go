@@ -30,6 +30,7 @@ type writer struct {
 	draft    []byte      // the part that is kept back
 	sent     bool        // the client may have some of it
 	hijacked bool
+	read     bool // The request's body has been read to its end.
 	over     bool // what is written from now on is sent as it comes
 }
 
@@ -164,6 +165,15 @@ func (w *writer) FlushError() error {
 		}
 	}
 	return http.NewResponseController(w.ResponseWriter).Flush()
+}
+
+// SetReadDeadline has nothing to limit once the body has been read. net/http clears a deadline at
+// the end of the body, and one that is set later would cancel the whole connection.
+func (w *writer) SetReadDeadline(t time.Time) error {
+	if w.read && !w.hijacked {
+		return nil
+	}
+	return http.NewResponseController(w.ResponseWriter).SetReadDeadline(t)
 }
 
 // supports reports whether an http.ResponseController would find the interface T in w.

@@ -25,9 +25,10 @@ func On(lock func(http.Handler) http.Handler) gin.HandlerFunc {
 		}()
 		lock(http.HandlerFunc(func(inner http.ResponseWriter, r *http.Request) {
 			entered = true
-			c.Request, c.Writer = r, &writer{w, inner, -1}
+			locked := &writer{ResponseWriter: w, locked: inner, size: -1}
+			c.Request, c.Writer = r, locked
 			c.Next()
-			if c.Writer.Status() != http.StatusOK { // Idempotent has to see a status that has no body.
+			if locked.chosen || c.Writer.Status() != http.StatusOK { // The lock has to see a status that has no body.
 				c.Writer.WriteHeaderNow()
 			}
 		})).ServeHTTP(w, r)
@@ -39,7 +40,13 @@ func On(lock func(http.Handler) http.Handler) gin.HandlerFunc {
 type writer struct {
 	gin.ResponseWriter
 	locked http.ResponseWriter
-	size   int // -1 until something was written
+	size   int  // -1 until something was written
+	chosen bool // The handler has set a status.
+}
+
+func (w *writer) WriteHeader(status int) {
+	w.chosen = true
+	w.ResponseWriter.WriteHeader(status)
 }
 
 func (w *writer) WriteHeaderNow() {

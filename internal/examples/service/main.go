@@ -62,15 +62,16 @@ func run() error {
 	<-stopping.Done()
 	stop() // A second signal ends the process at once.
 
-	// Kubernetes sends SIGKILL after 30 s, and the steps after the deadline take up to 3 s.
+	// Kubernetes sends SIGKILL after 30 s. Work that is cancelled at 25 s has time to release its
+	// locks, and to send its answers.
 	drain, cancel := context.WithTimeout(ctx, 25*time.Second)
 	defer cancel()
-	_ = server.Shutdown(drain) // If requests outlast this, the next line cancels them.
-	if err := locks.Shutdown(drain); err != nil {
-		// Requests that were cancelled get a moment to send their answers.
-		answers, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		return errors.Join(err, server.Shutdown(answers))
+	answers, cancel := context.WithTimeout(ctx, 28*time.Second)
+	defer cancel()
+	served := make(chan error)
+	go func() { served <- server.Shutdown(answers) }()
+	if err := errors.Join(locks.Shutdown(drain), <-served); err != nil {
+		return err
 	}
 	parts.Wait()
 	close(failures)

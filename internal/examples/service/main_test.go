@@ -51,6 +51,10 @@ func TestSIGTERMLetsARequestAndARunFinishAndEndsTheTerm(t *testing.T) {
 
 	await("term began")
 	await("account a began")
+	slow, err := net.Dial("tcp", listener.Addr().String()) // It keeps the server from stopping.
+	require.NoError(t, err)
+	_, err = slow.Write([]byte("POST /orders/1/pay HTTP/1.1\r\nHost: shop\r\nContent-Length: 1\r\n\r\n"))
+	require.NoError(t, err)
 	status := make(chan int, 1)
 	go func() {
 		defer close(status)
@@ -65,6 +69,7 @@ func TestSIGTERMLetsARequestAndARunFinishAndEndsTheTerm(t *testing.T) {
 	await("term ended")
 	await("account c ended")
 	assert.Equal(t, http.StatusCreated, <-status)
+	require.NoError(t, slow.Close())
 	require.NoError(t, service.Wait())
 
 	store, err := redisstore.New(server.Client(t))

@@ -1,0 +1,40 @@
+package ginlock_test
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gin-gonic/gin"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/examples/ginlock"
+	"github.com/holdfast-go/holdfast/middleware/httpguard"
+)
+
+// The handler finishes just after its deadline and says so. gin itself cannot tell that from silence.
+func TestAnExplicit200IsTheHandlersChoice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, status := range []int{http.StatusCreated, http.StatusOK} {
+			locks, err := guard.New(memstore.New())
+			require.NoError(t, err)
+			once, router := httpguard.Idempotent(locks, httpguard.Header("User"), time.Hour), gin.New()
+			router.POST("/", ginlock.On(once), func(c *gin.Context) {
+				time.Sleep(2 * time.Second)
+				c.Status(status)
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			r, w := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", http.NoBody), httptest.NewRecorder()
+			r.Header = http.Header{"User": {"ann"}, "Idempotency-Key": {"k"}}
+			router.ServeHTTP(w, r)
+			cancel()
+			assert.Equal(t, status, w.Code)
+		}
+	})
+}
