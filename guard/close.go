@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -64,10 +63,15 @@ func (g *Guard) Shutdown(ctx context.Context) error {
 	if len(cancelled) > 0 {
 		notes = append(notes, "cancelled the work under "+listNames(cancelled))
 	}
-	if deaf := g.stopRenewing(); len(deaf) > 0 {
-		notes = append(notes, "work goes on under "+listNames(deaf)+", which may stay taken for their TTL")
-	} else if !idle {
-		notes = append(notes, "the last answers of the store are on their way")
+	running, unsent := g.stopRenewing()
+	if len(running) > 0 {
+		notes = append(notes, "work goes on under "+listNames(running)+", which may stay taken for their TTL")
+	}
+	if len(unsent) > 0 {
+		notes = append(notes, listNames(unsent)+" are not released yet, and may stay taken for their TTL")
+	}
+	if !idle && len(running)+len(unsent) == 0 {
+		notes = append(notes, "the last releases are not confirmed, so their names may stay taken for their TTL")
 	}
 	if notes == nil {
 		return g.leftError("shutdown")
@@ -82,6 +86,8 @@ const (
 	serving  stage = iota // It accepts all calls.
 	draining              // It accepts those inside running work.
 	sealed                // It accepts none.
+	hurrying              // Shutdown has cancelled the work, and has only a moment for the releases.
+	expiring              // It does not even renew leases.
 )
 
 // barred reports whether c may no longer wait or begin. Guard.mu is held.
@@ -144,7 +150,7 @@ func (g *core) awaitIdle(ctx context.Context) bool {
 func (g *core) cancelWork() (names []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.refuseLocked(sealed)
+	g.refuseLocked(hurrying)
 	for c := range g.working {
 		if c.done {
 			continue
@@ -162,17 +168,21 @@ func (c *call) wasAborted() bool {
 	return c.aborted != nil
 }
 
-// stopRenewing lets the leases of running work expire, and returns their names.
-func (g *core) stopRenewing() (names []string) {
+// stopRenewing lets all leases expire. It returns the names of the work that still runs, and of the
+// releases that have not been sent.
+func (g *core) stopRenewing() (running, unsent []string) {
 	g.mu.Lock()
-	calls := slices.DeleteFunc(slices.Collect(maps.Keys(g.working)), func(c *call) bool { return c.done })
-	g.mu.Unlock()
-	for _, c := range calls {
-		if names = append(names, c.name); c.term != nil {
-			c.lose(c.term, LostShutdown, nil)
+	defer g.mu.Unlock()
+	g.stage = expiring
+	for c := range g.working {
+		if !c.done {
+			running = append(running, c.name)
 		}
 	}
-	return names
+	for _, u := range g.undos {
+		unsent = append(unsent, u.lease.Name)
+	}
+	return running, unsent
 }
 
 // listNames quotes the first ten of names, which it sorts.

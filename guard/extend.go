@@ -26,7 +26,7 @@ func (n Name) Describe() (Call, error) {
 	}
 	n.guard.mu.Lock()
 	defer n.guard.mu.Unlock()
-	if n.guard.stage == sealed {
+	if n.guard.stage >= sealed {
 		return Call{}, ErrClosed
 	}
 	return n.guard.describe(n.name, time.Now()), nil

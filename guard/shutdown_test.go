@@ -3,6 +3,7 @@ package guard_test
 import (
 	"context"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -149,8 +150,8 @@ func TestShutdownLetsTheLeaseOfDeafWorkExpire(t *testing.T) {
 		require.ErrorContains(t, shutdownWithin(t, g, time.Second), `work goes on under ["work"]`)
 		assert.Equal(t, 3*time.Second, time.Since(start))
 		assert.False(t, free(t, store, "work"), "released under running work")
-		assert.False(t, guard.Holds(lock.Context(), g.Name("work")))
 		time.Sleep(30 * time.Second)
+		assert.False(t, guard.Holds(lock.Context(), g.Name("work")))
 		assert.True(t, free(t, store, "work"))
 		require.ErrorIs(t, lock.Release(), guard.ErrLost)
 		require.NoError(t, g.Close(t.Context()))
@@ -218,6 +219,29 @@ func TestCloseAndShutdownReleaseForAsLongAsTheStoreAnswers(t *testing.T) {
 			taken := 0
 			require.NoError(t, inner.List(t.Context(), func(guard.State) bool { taken++; return true }))
 			assert.Zero(t, taken)
+		})
+	}
+}
+
+func TestShutdownOutOfTimeReleasesThousandsOfNamesOrListsThem(t *testing.T) {
+	for trip, left := range map[time.Duration]bool{50 * time.Millisecond: false, 500 * time.Millisecond: true} {
+		bubble(t, func(t *testing.T) {
+			store := newFaults()
+			store.release = func(ctx context.Context, l guard.Lease) error {
+				time.Sleep(trip)
+				return store.Store.Release(ctx, l)
+			}
+			g := newGuard(t, store)
+			var names []guard.Name
+			for i := range 2000 {
+				names = append(names, g.Name(strconv.Itoa(i)))
+			}
+			started(func() error { return guard.All(t.Context(), names, untilDone) })
+			err := shutdownWithin(t, g, time.Second)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			assert.Equal(t, left, int(store.releases.Load()) < len(names))
+			assert.Equal(t, left, strings.Contains(err.Error(), "are not released yet"), err)
+			require.NoError(t, g.Close(t.Context()))
 		})
 	}
 }

@@ -27,17 +27,7 @@ func (g *Guard) Track(ctx context.Context) (_ context.Context, done func(), _ er
 		for _, stop := range stops {
 			stop()
 		}
-		if err := c.innerCause(); err != nil {
-			c.outer.noteInner(innerKey{}, err)
-		}
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		if !c.done {
-			c.done = true
-			c.cancel(nil)
-			delete(g.working, c)
-			g.leaveLocked()
-		}
+		c.untrack()
 	}, nil
 }
 
@@ -63,4 +53,22 @@ func (c *call) track() (accepted bool) {
 	g.working[c] = struct{}{}
 	g.busy++
 	return true
+}
+
+func (c *call) untrack() {
+	g := c.guard
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if c.done {
+		return
+	}
+	if c.aborted != nil {
+		c.outer.noteInner(innerKey{}, c.aborted)
+	} else if err := c.innerCause(); err != nil {
+		c.outer.noteInner(innerKey{}, err)
+	}
+	c.done = true
+	c.cancel(nil)
+	delete(g.working, c)
+	g.leaveLocked()
 }

@@ -65,7 +65,7 @@ func (g *core) undoAll() {
 		u := g.undos[last]
 		g.undos = g.undos[:last]
 		by := u.until
-		if g.stage == sealed || g.stage == draining && len(g.working) == 0 {
+		if g.stage >= sealed || g.stage == draining && len(g.working) == 0 {
 			closed := slices.MaxFunc([]time.Time{u.since, g.answered}, time.Time.Compare).Add(g.attemptLimit(undoClosed))
 			by = slices.MinFunc([]time.Time{by, closed}, time.Time.Compare)
 		}
@@ -81,7 +81,7 @@ func (g *core) undoAll() {
 		if released(err) {
 			g.noteLocked(u.lease, err)
 			pause = 20 * time.Millisecond
-			if g.undoing < min(undoers, len(g.undos)) {
+			if g.undoing < min(g.maxUndoers(), len(g.undos)) {
 				g.undoing++
 				g.backgroundLocked(g.undoAll)
 			}
@@ -96,6 +96,14 @@ func (g *core) undoAll() {
 		pause = min(2*pause, time.Second)
 		g.mu.Lock()
 	}
+}
+
+// maxUndoers is low where there is time, since requests that queue at a slow store may time out.
+func (g *core) maxUndoers() int {
+	if g.stage < hurrying {
+		return undoers
+	}
+	return 8 * undoers
 }
 
 // noteLocked takes the final answer to a release. Close needs to know that the store still answers,

@@ -24,24 +24,45 @@ const (
 // A nil error is a success. With any other, the work was interrupted if ctx has ended, or if a lost
 // lock, an unreachable store or a closed Guard has cut short the work or a call inside it. The
 // latter is known from [Cause], so it does not matter how the work wraps or replaces that error.
-// Everything else is a failure, including [MaxHold] and a lock that somebody else holds.
+// Everything else is a failure, including a lock that somebody else holds, and the [MaxHold] of
+// the work or of a call inside it.
 func Classify(ctx context.Context, err error) Verdict {
 	if err == nil {
 		return Succeeded
 	}
-	why := Cause(ctx)
-	if endOf(ctx) == nil && cutShort(err) {
-		why = err
+	c, why := enclosing(ctx), endOf(ctx)
+	if why != nil {
+		if name, ok := overran(why); ok && (c == nil || c.guards(name)) {
+			return Failed
+		}
+		return Interrupted
 	}
-	if lost, ok := errors.AsType[*LostError](why); why == nil || ok && lost.Reason == LostMaxHold {
+	if why = err; !cutShort(why) {
+		why = c.innerCause()
+	}
+	if _, ok := overran(why); ok || why == nil {
 		return Failed
 	}
 	return Interrupted
 }
 
+// overran returns the name whose MaxHold err is about.
+func overran(err error) (name string, ok bool) {
+	if lost, is := errors.AsType[*LostError](err); is && lost.Reason == LostMaxHold {
+		return lost.Name, true
+	}
+	return "", false
+}
+
+// guards reports whether name is a lock of c's own work, as opposed to one around it.
+func (c *call) guards(name string) bool {
+	return c.name == name || c.plan.group != nil && c.plan.group.calls[name] != nil
+}
+
 // Cause returns why the work that got ctx may be unfinished, or nil. That is context.Cause if ctx
 // has ended. Otherwise it is the error of a call inside the work that lost its lock, could not reach
 // the store or met a closed Guard, unless a later call for the same name has succeeded.
+// Beyond 1,024 such names at a time the cause stays until the work ends.
 func Cause(ctx context.Context) error {
 	if err := endOf(ctx); err != nil {
 		return err

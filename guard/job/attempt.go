@@ -67,6 +67,11 @@ func (r *replica) attempt(ctx context.Context, d decision, manual bool, overrun 
 	begun := r.begun(d.record, d.run, run)
 	if err := cmp.Or(begun.save(ctx, r.name), context.Cause(ctx)); err != nil {
 		// The start may be stored although the function was not called, so take it back.
+		if manual || r.window > 0 { // Unlike Run, these callers have to return.
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, patience)
+			defer cancel()
+		}
 		if r.persist(ctx, d.record, d.closed) != nil {
 			r.unsaved = &amendment{run.Token, d.record, d.closed}
 		}

@@ -50,6 +50,7 @@ func (p policy) stopping(r record, open runs.Open, now time.Time) record {
 	// After the next due time stops count, or frequent deploys could hold up all newer runs.
 	if !run.Manual && !run.Overran && !reached(p.calendar.next(run.Due), now) {
 		open.Stops++
+		open.Began = open.Began.Add(now.Sub(run.Began)) // Nor does its time count against a policy of Retry.
 		r.Job.Open = p.repeat(open, *run)
 	}
 	return r
