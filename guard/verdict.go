@@ -82,5 +82,9 @@ func endOf(ctx context.Context) error {
 // cutShort reports whether err comes from the locks, as opposed to the work. A refused token means
 // that the lock was lost.
 func cutShort(err error) bool {
+	if err == nil {
+		return false
+	}
+	defer func() { _ = recover() }() // The work may have returned a nil pointer whose Unwrap panics.
 	return errors.Is(err, ErrLost) || errors.Is(err, ErrUnavailable) || errors.Is(err, ErrClosed) || errors.Is(err, fence.ErrStale)
 }

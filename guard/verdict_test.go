@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"strconv"
 	"testing"
 	"time"
@@ -28,6 +29,7 @@ func TestClassify(t *testing.T) {
 		{"nil after a cancellation", context.Canceled, nil, guard.Succeeded},
 		{"nil after a loss", lost, nil, guard.Succeeded},
 		{"its own error", nil, errWork, guard.Failed},
+		{"a nil pointer", nil, (*fs.PathError)(nil), guard.Failed},
 		{"its own timeout", nil, context.DeadlineExceeded, guard.Failed},
 		{"a held lock", nil, &guard.HeldError{}, guard.Failed},
 		{"a nested lock", nil, guard.ErrNested, guard.Failed},

@@ -2,6 +2,7 @@ package otelx_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/sdk/metric/metricdata"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
@@ -70,5 +73,27 @@ func TestASecondObserverHidesNoOverdueJob(t *testing.T) {
 			assert.Equal(t, start.Add(2*time.Minute).Unix(), values["job.next_due.timestamp job.name="+label])
 			assert.EqualValues(t, 60, values["job.runs job.name="+label+" job.outcome=succeeded"])
 		})
+	}
+}
+
+func TestObserversFromBeforeAndAfterTheGlobalProviderShareTheirSeries(t *testing.T) {
+	out, err := part("early and late").CombinedOutput()
+	require.NoError(t, err)
+	assert.Equal(t, "1000\n", string(out))
+}
+
+// earlyAndLate prints the gauge of two hidden jobs, of which the first is due earlier.
+func earlyAndLate() {
+	early, tel := otelx.New(otelx.HideNames()), newTelemetry()
+	otel.SetMeterProvider(tel.meters)
+	for i, observer := range []guard.Observer{early, otelx.New(otelx.HideNames())} {
+		observer.(guard.JobObserver).Job(context.Background(), guard.JobEvent{Kind: guard.JobChecked, Next: time.Unix(1000+int64(i), 0)})
+	}
+	metrics, err := tel.read()
+	check(err)
+	for _, m := range metrics {
+		if gauge, ok := m.Data.(metricdata.Gauge[float64]); ok {
+			fmt.Println(gauge.DataPoints[0].Value)
+		}
 	}
 }

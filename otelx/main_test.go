@@ -10,7 +10,7 @@ import (
 // partVar names a part that this test binary plays as a process of its own.
 const partVar = "OTELX_TEST_PART"
 
-var parts = map[string]func(){"globals": globals, "holder": holder}
+var parts = map[string]func(){"globals": globals, "holder": holder, "early and late": earlyAndLate}
 
 func TestMain(m *testing.M) {
 	if play := parts[os.Getenv(partVar)]; play != nil {

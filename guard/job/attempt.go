@@ -85,7 +85,7 @@ func (r *replica) attempt(ctx context.Context, d decision, manual bool, overrun 
 	if unsaved := r.persist(ctx, ended, nil); unsaved != nil {
 		r.unsaved = &amendment{run.Token, ended, ended.Runs[:1]}
 		unsaved = fmt.Errorf("job: the outcome of %q is not recorded: %w", r.name, unsaved)
-		if o.err != nil && !overran(ctx) && !o.stopped { // No other replica can report this error and its stack.
+		if o.err != nil && !overran(ctx) { // No other replica can report this error and its stack.
 			guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobBlocked, Err: errors.Join(unsaved, o.err)})
 		}
 		return result{ran: true, runErr: o.err, err: unsaved}

@@ -31,6 +31,20 @@ func runJob(t *testing.T, n guard.Name, result error) {
 	assert.Equal(t, result, err)
 }
 
+func TestAnInterruptedRunShowsItsError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memstore.New()
+		stored, local := lockpage.New(lockpage.Store(store)), lockpage.New()
+		locks, err := guard.New(store, guard.Observe(local))
+		require.NoError(t, err)
+		runJob(t, locks.Name("cut"), guard.ErrUnavailable)
+		for _, page := range []*lockpage.Page{stored, local} {
+			assert.Contains(t, read(t, page, "name=cut"), "Last rundeadguard: store unavailable")
+			assert.NotContains(t, read(t, page, "name=cut"), "stopped reporting")
+		}
+	})
+}
+
 func TestTheLastRunOfAnotherProcessIsShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := memstore.New()
