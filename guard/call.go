@@ -89,11 +89,7 @@ func acquire(ctx context.Context, n Name, wait time.Duration, p *plan) (*call, e
 		err = c.take()
 	}
 	if err != nil {
-		if c.settledBy(err) {
-			c.noteEnd(nil)
-		} else {
-			c.noteEnd(err)
-		}
+		c.noteEnd(err)
 		c.tellRefused(err)
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -63,14 +64,14 @@ func (g *Guard) Shutdown(ctx context.Context) error {
 	if len(cancelled) > 0 {
 		notes = append(notes, "cancelled the work under "+listNames(cancelled))
 	}
-	running, unsent := g.stopRenewing()
+	running, pending := g.stopRenewing()
 	if len(running) > 0 {
 		notes = append(notes, "work goes on under "+listNames(running)+", which may stay taken for their TTL")
 	}
-	if len(unsent) > 0 {
-		notes = append(notes, listNames(unsent)+" are not released yet, and may stay taken for their TTL")
+	if len(pending) > 0 {
+		notes = append(notes, listNames(pending)+" are not released yet, and may stay taken for their TTL")
 	}
-	if !idle && len(running)+len(unsent) == 0 {
+	if !idle && len(running)+len(pending) == 0 {
 		notes = append(notes, "the last releases are not confirmed, so their names may stay taken for their TTL")
 	}
 	if notes == nil {
@@ -169,20 +170,22 @@ func (c *call) wasAborted() bool {
 }
 
 // stopRenewing lets all leases expire. It returns the names of the work that still runs, and of the
-// releases that have not been sent.
-func (g *core) stopRenewing() (running, unsent []string) {
+// releases that are not confirmed.
+func (g *core) stopRenewing() (running, pending []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.stage = expiring
 	for c := range g.working {
-		if !c.done {
+		if c.done {
+			pending = append(pending, c.name)
+		} else {
 			running = append(running, c.name)
 		}
 	}
 	for _, u := range g.undos {
-		unsent = append(unsent, u.lease.Name)
+		pending = append(pending, u.lease.Name)
 	}
-	return running, unsent
+	return running, slices.AppendSeq(pending, maps.Values(g.sending))
 }
 
 // listNames quotes the first ten of names, which it sorts.

@@ -31,6 +31,7 @@ type core struct {
 	working  map[*call]struct{}     // calls whose work has begun
 	busy     int                    // calls, and goroutines that work for them
 	undos    []undo                 // the last one is next
+	sending  map[string]string      // the names of the undos that are on their way, by owner
 	undoing  int                    // goroutines that work on undos
 	stage    stage
 	idle     chan struct{} // closed when busy falls to 0 after Close or Shutdown; nil before them

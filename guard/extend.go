@@ -48,9 +48,10 @@ func (g *Guard) describe(name string, at time.Time) Call {
 
 // ReportEnd passes the result of a verb for n on to the work that ctx belongs to, for [Cause]. [Do]
 // does that itself, so only a verb that makes several calls, or may fail before the first, needs it.
+// A nil error says that the work was done, so a verb that has skipped it reports nothing.
 func ReportEnd(ctx context.Context, n Name, err error) {
 	if n.check() == nil {
-		enclosing(ctx).noteInner(n.guard.keyOf("", n.name), err)
+		enclosing(ctx).noteInner(n.guard.keyOf("ReportEnd", n.name), time.Now(), err)
 	}
 }
 
@@ -59,8 +60,9 @@ func LoadSaved(ctx context.Context, n Name) (Saved, error) {
 	if err := n.check(); err != nil {
 		return Saved{}, err
 	}
+	began := time.Now()
 	saved, err := load(ctx, n)
-	enclosing(ctx).noteInner(n.guard.keyOf("Load", n.name), err)
+	enclosing(ctx).noteInner(n.guard.keyOf("Load", n.name), began, err)
 	return saved, err
 }
 

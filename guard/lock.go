@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -93,7 +92,7 @@ func (l *Lock) Release() error {
 	if l.released.CompareAndSwap(false, true) {
 		defer l.over.Done()
 		l.err = l.call.finish(nil)
-		l.call.noteEnd(cmp.Or(l.err, l.call.innerCause())) // The work's own result is unknown here.
+		l.call.passOn() // The work's own result is unknown here.
 		return l.err
 	}
 	l.over.Wait()

@@ -2,7 +2,9 @@ package guard
 
 import (
 	"context"
+	"maps"
 	"sync"
+	"time"
 )
 
 // enclosing returns the innermost call whose work ctx belongs to, or nil.
@@ -18,7 +20,14 @@ type nest struct {
 	lose context.CancelCauseFunc
 
 	mu       sync.Mutex
-	cutShort map[innerKey]error
+	troubles map[innerKey]trouble
+}
+
+// trouble is a call inside the work that was cut short.
+type trouble struct {
+	err error
+	at  time.Time
+	of  *call // nil for a read, a write or the verb of another package
 }
 
 // innerKey identifies the calls that make up for each other. No call makes up for the zero key.
@@ -34,57 +43,96 @@ const maxInner = 1024
 
 func (c *call) ensureNest() *nest {
 	if c.nest.Load() == nil {
-		n := &nest{cutShort: map[innerKey]error{}}
+		n := &nest{troubles: map[innerKey]trouble{}}
 		n.lost, n.lose = context.WithCancelCause(context.Background())
 		c.nest.CompareAndSwap(nil, n)
 	}
 	return c.nest.Load()
 }
 
-// noteInner stores how a call inside c's work has ended. c may be nil.
-func (c *call) noteInner(key innerKey, err error) {
-	if c == nil || !cutShort(err) && (err != nil || c.nest.Load() == nil) {
+// remember stores a trouble inside c's work. c may be nil.
+func (c *call) remember(key innerKey, t trouble) {
+	if c == nil {
 		return
 	}
 	n := c.ensureNest()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	switch _, known := n.cutShort[key]; {
-	case err == nil:
-		delete(n.cutShort, key)
-	case known || len(n.cutShort) < maxInner:
-		n.cutShort[key] = err
-	default:
-		n.cutShort[innerKey{}] = err
+	if _, known := n.troubles[key]; !known && len(n.troubles) >= maxInner {
+		key = innerKey{}
+	}
+	if !t.at.Before(n.troubles[key].at) {
+		n.troubles[key] = t
 	}
 }
 
-// innerCause returns one of the errors that noteInner has stored, always the same. c may be nil.
-func (c *call) innerCause() (cause error) {
+// makeUp clears a trouble inside c's work and all work around it, since a call has succeeded that
+// began afterwards, or is the troubled one itself. c and by may be nil.
+func (c *call) makeUp(key innerKey, began time.Time, by *call) {
+	for ; c != nil; c = c.outer {
+		if n := c.nest.Load(); n != nil {
+			n.mu.Lock()
+			if t := n.troubles[key]; !began.Before(t.at) || by != nil && t.of == by {
+				delete(n.troubles, key)
+			}
+			n.mu.Unlock()
+		}
+	}
+}
+
+// noteInner stores how a request inside c's work has ended. c may be nil.
+func (c *call) noteInner(key innerKey, began time.Time, err error) {
+	if err == nil {
+		c.makeUp(key, began, nil)
+	} else if cutShort(err) {
+		c.remember(key, trouble{err: err, at: time.Now()})
+	}
+}
+
+// troubles returns a copy of what c remembers. c may be nil.
+func (c *call) troubles() map[innerKey]trouble {
 	if c == nil || c.nest.Load() == nil {
 		return nil
 	}
 	n := c.nest.Load()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	first := ""
-	for key, err := range n.cutShort {
-		if at := key.name + key.verb; cause == nil || at < first {
-			first, cause = at, err
-		}
-	}
-	return cause
+	return maps.Clone(n.troubles)
 }
 
-// noteEnd passes the end of c on to the work around it, even if err hides what cut it short.
-func (c *call) noteEnd(err error) {
-	if c.outer == nil {
-		return
-	}
-	if err != nil && !cutShort(err) {
-		if err = c.innerCause(); err == nil {
-			return
+// innerCause returns the error of the earliest trouble, or nil. c may be nil.
+func (c *call) innerCause() error {
+	var first trouble
+	for _, t := range c.troubles() {
+		if first.err == nil || t.at.Before(first.at) {
+			first = t
 		}
 	}
-	c.outer.noteInner(c.guard.keyOf("", c.name), err)
+	return first.err
+}
+
+// passOn hands the troubles inside c's work to the work around it, and reports whether there are any.
+func (c *call) passOn() bool {
+	troubles := c.troubles()
+	for key, t := range troubles {
+		c.outer.remember(key, t)
+	}
+	return len(troubles) > 0
+}
+
+// noteTrouble tells the work around c that c was cut short.
+func (c *call) noteTrouble(err error) {
+	c.outer.remember(c.guard.keyOf("", c.name), trouble{err, time.Now(), c})
+}
+
+// noteEnd passes the end of c on to the work around it. Work that returns nil has coped with the
+// troubles inside it.
+func (c *call) noteEnd(err error) {
+	switch noted := c.begun && c.lost != nil; { // A loss is noted when it happens.
+	case c.outer == nil:
+	case err == nil:
+		c.outer.makeUp(c.guard.keyOf("", c.name), c.began, c)
+	case !c.passOn() && !noted && cutShort(err):
+		c.noteTrouble(err)
+	}
 }

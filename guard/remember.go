@@ -46,6 +46,7 @@ func Remember[T any](ctx context.Context, n Name, keep time.Duration, fn func(co
 	// A waiter that polls has to look several times while the value is there.
 	c, err := acquire(ctx, n, n.waits(), &plan{poll: keep / 4, settles: func(s State) bool { return s.Value != "" }})
 	if held, ok := err.(*HeldError); ok && held.Value != "" { //nolint:errorlint // another one may be the cause with which ctx ended
+		enclosing(ctx).makeUp(n.guard.keyOf("", n.name), time.Now(), nil)
 		return cached[T](held)
 	}
 	if err != nil {

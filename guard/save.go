@@ -81,8 +81,9 @@ func write(ctx context.Context, n Name, text string, keep time.Duration) error {
 	case !c.term.Valid():
 		return c.lostError()
 	}
+	began := time.Now()
 	err := c.save(ctx, text, keep)
-	enclosing(ctx).noteInner(n.guard.keyOf("Save", n.name), err)
+	enclosing(ctx).noteInner(n.guard.keyOf("Save", n.name), began, err)
 	return err
 }
 

@@ -16,7 +16,7 @@ func (g *Guard) Track(ctx context.Context) (_ context.Context, done func(), _ er
 	}
 	c := &call{guard: g, name: tracked, ctx: ctx, outer: enclosing(ctx), plan: plainLock}
 	if !c.track() {
-		c.outer.noteInner(innerKey{}, ErrClosed)
+		c.noteTrouble(ErrClosed)
 		return nil, nil, ErrClosed
 	}
 	var stops []func() bool
@@ -62,10 +62,8 @@ func (c *call) untrack() {
 	if c.done {
 		return
 	}
-	if c.aborted != nil {
-		c.outer.noteInner(innerKey{}, c.aborted)
-	} else if err := c.innerCause(); err != nil {
-		c.outer.noteInner(innerKey{}, err)
+	if c.passOn(); c.aborted != nil { // The work's own result is unknown here.
+		c.noteTrouble(c.aborted)
 	}
 	c.done = true
 	c.cancel(nil)

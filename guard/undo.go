@@ -38,7 +38,7 @@ func (g *core) undoLocked(l Lease, since time.Time) {
 		g.undos = g.undos[1:]
 	}
 	g.undos = append(g.undos, u)
-	if g.undoing == 0 {
+	if g.undoing == 0 || g.hurries() {
 		g.undoing++
 		g.backgroundLocked(g.undoAll)
 	}
@@ -81,7 +81,7 @@ func (g *core) undoAll() {
 		if released(err) {
 			g.noteLocked(u.lease, err)
 			pause = 20 * time.Millisecond
-			if g.undoing < min(g.maxUndoers(), len(g.undos)) {
+			if g.undoing < len(g.undos) && (g.undoing < undoers || g.hurries()) {
 				g.undoing++
 				g.backgroundLocked(g.undoAll)
 			}
@@ -98,13 +98,9 @@ func (g *core) undoAll() {
 	}
 }
 
-// maxUndoers is low where there is time, since requests that queue at a slow store may time out.
-func (g *core) maxUndoers() int {
-	if g.stage < hurrying {
-		return undoers
-	}
-	return 8 * undoers
-}
+// hurries reports whether another release may be sent at once, because Shutdown is out of time. Where
+// there is time few are sent, since requests that queue at a slow store may time out.
+func (g *core) hurries() bool { return g.stage >= hurrying && g.undoing < 256 }
 
 // noteLocked takes the final answer to a release. Close needs to know that the store still answers,
 // and which releases have failed for good, as on a client that was closed.
@@ -119,6 +115,8 @@ func (g *core) noteLocked(l Lease, err error) {
 
 // undoNow makes one attempt, without the lock.
 func (g *core) undoNow(l Lease, by time.Time) error {
+	g.sending[l.Owner] = l.Name
+	defer delete(g.sending, l.Owner)
 	g.mu.Unlock()
 	defer g.mu.Lock()
 	ctx, cancel := context.WithTimeout(context.Background(), min(g.attemptLimit(undoAnswer), time.Until(by)))

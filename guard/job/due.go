@@ -22,7 +22,11 @@ const maxEarly = 10 * time.Second
 // pauses after its own failed or interrupted attempts, and for 30 s for an unreachable store. It
 // repeats an interrupted run before a newer one, so it may call fn twice.
 func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) (ran bool, err error) {
-	defer func() { guard.ReportEnd(ctx, n, err) }()
+	defer func() {
+		if ran || err != nil {
+			guard.ReportEnd(ctx, n, err)
+		}
+	}()
 	r, err := newScheduled(ctx, n, s, fn, opts)
 	if err != nil {
 		return false, err
