@@ -14,7 +14,8 @@ import (
 // Close closes g and all Guards that were made of the same [New]. It refuses new calls and
 // ends waiting ones, both with [ErrClosed], also inside running work. It waits until that work has
 // ended and released its locks. It cancels nothing, not even a leader's term: to stop a service,
-// use [Guard.Shutdown]. It goes on releasing until the store has been silent for 2 s.
+// use [Guard.Shutdown]. It goes on releasing until the store has been silent for 2 s, or three
+// round trips if that is longer.
 //
 // It returns nil once nothing is left. It returns an [ErrUnavailable] that lists the
 // names that the store may still have, each for its TTL at most. If ctx ends first
