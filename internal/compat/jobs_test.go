@@ -39,14 +39,30 @@ func jobsDueAtOnce(t *testing.T, p *pair) {
 	}
 }
 
+// bothRecord reports whether both replicas keep a record of OncePer's runs, which a32893e does not.
+func (p *pair) bothRecord() bool { return p.a.label != "a32893e" && p.b.label != "a32893e" }
+
+// crashInRun kills a in its run of the hourly job. Between releases with records only the record
+// proves a run, and it is saved just after the run has begun. Once b skips, it is there.
+func (p *pair) crashInRun() {
+	if p.bothRecord() {
+		require.False(p.t, p.b.call(hourly).Entered, "the job runs twice at once")
+	}
+	p.a.kill()
+}
+
 // jobChangesHands has b run a job after a. A release without records leaves that of the earlier
 // run in place, which must not make its own run look outdated.
 func jobChangesHands(t *testing.T, p *pair) {
 	brief := protocol.Request{Op: protocol.OncePer, Period: 100 * time.Millisecond}
 	p.leave(p.a.enter(brief))
+	next := hourly
+	if p.bothRecord() { // A longer period would count from the recorded run.
+		next = brief
+	}
 	var run protocol.Event
 	poll(t, "the job runs again", func() bool {
-		run = p.b.call(hourly)
+		run = p.b.call(next)
 		return run.Entered
 	})
 	p.bothSkip(hourly)

@@ -54,7 +54,7 @@ func TestACrashedRunOnABareMajorityIsRecognised(t *testing.T) {
 				_, err := nodes[i].Acquire(t.Context(), guard.Request{Name: name, Owner: rand.Text()[:22], TTL: time.Minute})
 				require.NoError(t, err)
 				p.a.enter(hourly)
-				p.a.kill()
+				p.crashInRun()
 				assert.False(t, p.b.call(hourly).Entered, "the job ran twice in one period")
 			})
 		}

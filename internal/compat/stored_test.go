@@ -28,7 +28,7 @@ func coolDownAfterCrash(t *testing.T, p *pair) {
 	if p.store.kind == "redlock" && p.a.label == string(current) {
 		p.awaitReservation()
 	}
-	p.a.kill()
+	p.crashInRun()
 	assert.False(t, p.b.call(hourly).Entered, "the job ran twice in one period")
 }
 
