@@ -100,7 +100,7 @@ func runUnder(ctx context.Context, names []Name, fn func(context.Context) error)
 	last := calls[len(calls)-1]
 	fenced, stop := context.WithCancel(fencedBy(last.work, calls)) // Done and Err need not pass each grant.
 	defer stop()
-	last.work = fenced
+	last.work, together.group.last = fenced, last
 	err = fn((*work)(last))
 	returned = true
 	return true, err

@@ -44,6 +44,7 @@ func (c *call) trace() string {
 // group is several calls that guard one piece of work.
 type group struct {
 	calls  map[string]*call // by name; set before the work begins
+	last   *call            // The work has its context; set before the work begins.
 	cancel func(error)      // ends the work when one of the leases is lost
 }
 

@@ -61,8 +61,8 @@ func (c *call) guards(name string) bool {
 
 // Cause returns why the work that got ctx may be unfinished, or nil. That is context.Cause if ctx
 // has ended. Otherwise it is the error of a call inside the work that lost its lock, could not reach
-// the store or met a closed Guard, unless a later call for the same name has succeeded.
-// Beyond 1,024 such names at a time the cause stays until the work ends.
+// the store or met a closed Guard, unless a later call for the same name has succeeded. Beyond 1,024
+// such names at a time the cause stays until the work ends, as does the refusal of a fencing token.
 func Cause(ctx context.Context) error {
 	if err := endOf(ctx); err != nil {
 		return err

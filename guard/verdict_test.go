@@ -183,3 +183,26 @@ func TestOncePerRecordsAnInterruptedRunAsDead(t *testing.T) {
 		})
 	}
 }
+
+func TestCauseKnowsOfARefusedTokenWhoseErrorIsHidden(t *testing.T) {
+	for _, names := range [][]string{{"a"}, {"a", "b"}} {
+		bubble(t, func(t *testing.T) {
+			g := newGuard(t, memstore.New())
+			var all []guard.Name
+			for _, name := range names {
+				all = append(all, g.Name(name))
+			}
+			run := func(fn func(context.Context) error) error { return guard.All(t.Context(), all, fn) }
+			if len(all) == 1 {
+				run = func(fn func(context.Context) error) error { return guard.Do(t.Context(), all[0], fn) }
+			}
+			require.NoError(t, run(func(ctx context.Context) error {
+				token := fence.For(ctx, "a")
+				_ = fence.Report(ctx, &fence.StaleError{Name: "a", Presented: token, Seen: token + 1000})
+				assert.ErrorIs(t, guard.Cause(ctx), fence.ErrStale)
+				assert.Equal(t, guard.Interrupted, guard.Classify(ctx, errWork))
+				return nil
+			}))
+		})
+	}
+}
