@@ -2,7 +2,6 @@ package guard_test
 
 import (
 	"context"
-	"errors"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -16,13 +15,16 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 )
 
-// takeAway ends the lease of whoever has the name, as an operator does.
+// takeAway ends the lease of whoever has the name, as an operator does. It learns the token from
+// Inspect, because a refused Acquire would itself make the holder release a kept lease.
 func takeAway(t *testing.T, store guard.Store, name string) {
 	t.Helper()
-	_, err := store.Acquire(t.Context(), guard.Request{Name: name, Owner: "r", TTL: time.Second})
-	held, ok := errors.AsType[*guard.HeldError](err)
+	inspector, ok := store.(guard.Inspector)
 	require.True(t, ok)
-	require.NoError(t, store.(guard.Inspector).Break(t.Context(), name, held.Token))
+	holders, _, err := inspector.Inspect(t.Context(), name)
+	require.NoError(t, err)
+	require.Len(t, holders, 1)
+	require.NoError(t, inspector.Break(t.Context(), name, holders[0].Token))
 }
 
 func TestAKeptLeaseThatIsGoneIsNotUsedForLong(t *testing.T) {
