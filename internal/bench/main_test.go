@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/bench/contest"
 	"github.com/holdfast-go/holdfast/internal/bench/report"
 	"github.com/holdfast-go/holdfast/internal/bench/server"
+	"github.com/holdfast-go/holdfast/internal/bench/stats"
 	"github.com/holdfast-go/holdfast/internal/bench/work"
 	"github.com/holdfast-go/holdfast/internal/mysqlserver"
 )
@@ -77,6 +78,36 @@ func TestEveryContestantRunsEveryWorkloadItIsIn(t *testing.T) {
 	}
 }
 
+// A busy machine may give a short measurement no time at all. Its metrics still need a sample each.
+func TestAMeasurementWithoutTimeHasEveryMetric(t *testing.T) {
+	c := &config{ttl: time.Minute, contestants: []string{"holdfast"}, bin: binary(t)}
+	load := func(shapes ...work.Shape) work.Load { return work.Load{Reps: 1, Dur: time.Nanosecond, Shapes: shapes} }
+	plan := []work.Workload{
+		{Name: "w1", Do: work.W1, Load: load()},
+		{Name: "w2", Do: work.W2, Load: load(work.Shape{Goroutines: 1})},
+		{Name: "w3", Do: work.W3, Load: load(work.Shape{Goroutines: 4, Hold: time.Millisecond, EachOnce: true})},
+		{Name: "w4", Do: work.W4, Load: load(work.Shape{Processes: 2, Goroutines: 2, EachOnce: true})},
+		{Name: "w9", Do: work.W9, Load: load(work.Shape{Use: "two processes in turn"})},
+	}
+	run, err := c.measure(plan, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(run.Results) != len(plan) {
+		t.Fatalf("got %d results, want %d", len(run.Results), len(plan))
+	}
+	for _, r := range run.Results {
+		if r.Note != "" {
+			t.Errorf("%s: %s", r.Workload, r.Note)
+		}
+		for metric, v := range r.Metrics {
+			if !stats.Known(v) {
+				t.Errorf("%s: %s is %v", r.Workload, metric, v)
+			}
+		}
+	}
+}
+
 // smoke measures names for an instant.
 func smoke(t *testing.T, names []string) []work.Result {
 	t.Helper()
@@ -87,8 +118,8 @@ func smoke(t *testing.T, names []string) []work.Result {
 	r, err := c.measure([]work.Workload{
 		{Name: "w1", Do: work.W1, Load: load()},
 		{Name: "w2", Do: work.W2, Load: load(work.Shape{Goroutines: 70})},
-		{Name: "w3", Do: work.W3, Load: load(work.Shape{Goroutines: 4, Hold: time.Millisecond})},
-		{Name: "w4", Do: work.W4, Load: load(work.Shape{Processes: 2, Goroutines: 2})},
+		{Name: "w3", Do: work.W3, Load: load(work.Shape{Goroutines: 4, Hold: time.Millisecond, EachOnce: true})},
+		{Name: "w4", Do: work.W4, Load: load(work.Shape{Processes: 2, Goroutines: 2, EachOnce: true})},
 		{Name: "w5", Do: work.W5, Load: load(work.Shape{Leases: 100, Dur: 400 * time.Millisecond})},
 		{Name: "w6", Do: work.W6, Load: load()},
 		{Name: "w7", Do: work.W7, Load: load(work.Shape{Goroutines: 2, One: true})},

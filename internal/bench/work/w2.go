@@ -90,7 +90,7 @@ func (l *lanes) run(ctx context.Context, names []string, took *stats.Hist) error
 	}
 	l.warm.Done()
 	<-l.gate
-	for last := time.Now(); !l.stop.Load(); {
+	for last := time.Now(); took.N() == 0 || !l.stop.Load(); {
 		if err := l.pair(ctx, names); err != nil {
 			return err
 		}

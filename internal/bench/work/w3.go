@@ -70,7 +70,11 @@ func (r *Run) w3(s session, shape Shape, rep int, dur time.Duration) (Metrics, e
 	var wg sync.WaitGroup
 	for i := range g {
 		wg.Go(func() {
-			for ctx.Err() == nil {
+			for {
+				ctx := shape.limit(ctx, free, int(v.counts[i]))
+				if ctx.Err() != nil {
+					return
+				}
 				v.once(ctx, free, i)
 			}
 		})

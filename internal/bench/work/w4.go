@@ -88,12 +88,16 @@ func (j job) contend(s session, begin func() error) (report, error) {
 	var wg sync.WaitGroup
 	for i := range out.Turns {
 		wg.Go(func() {
-			for ctx.Err() == nil {
+			for {
+				ctx := j.Shape.limit(ctx, free, len(out.Turns[i]))
+				if over(ctx) {
+					return
+				}
 				t, err := j.once(ctx, free, s, name)
 				switch {
 				case err == nil:
 					out.Turns[i] = append(out.Turns[i], t)
-				case ctx.Err() == nil:
+				case !over(ctx):
 					errs.Add(1)
 				}
 			}
@@ -105,6 +109,13 @@ func (j job) contend(s session, begin func() error) (report, error) {
 	s.end()
 	out.Metrics = Metrics{"errors": float64(errs.Load())}
 	return out, nil
+}
+
+// over reports whether the deadline of ctx has passed. A client that has copied the deadline to its
+// socket may fail before ctx.Err is set, and that is no error of the contestant.
+func over(ctx context.Context) bool {
+	deadline, _ := ctx.Deadline()
+	return !time.Now().Before(deadline)
 }
 
 // once takes one turn; free is for giving the lock back when ctx has ended.

@@ -104,7 +104,7 @@ func (s session) w6(dur time.Duration) Metrics {
 	var acquire, release, both stats.Hist
 	errs, releaseErrs := 0.0, 0.0
 	begin := time.Now()
-	for i := 0; time.Since(begin) < dur; i++ {
+	for i := 0; i == 0 || time.Since(begin) < dur; i++ {
 		ctx, cancel := context.WithTimeout(context.Background(), w6Within)
 		asked := time.Now()
 		l, err := s.Acquire(ctx, fmt.Sprintf("w6-%s#%d", s.Name, i))

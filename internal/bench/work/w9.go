@@ -101,7 +101,7 @@ func (r *Run) alone(clients []session, shape Shape, dur time.Duration) (Metrics,
 	var means []float64
 	n := 0
 	m := startMeter(r.Servers[:1])
-	for time.Since(m.at) < dur {
+	for n == 0 || time.Since(m.at) < dur {
 		if shape.Use == fresh || shape.Use == takeOver {
 			name[0] = r.newName()
 		}

@@ -4,6 +4,7 @@ package work
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"iter"
 	"strings"
@@ -55,6 +56,19 @@ type Shape struct {
 	Dur   time.Duration // the same
 	TTL   time.Duration // instead of the run's
 	Only  []string      // contestants; all if empty
+
+	// EachOnce lets each goroutine of W3 and W4 wait for its first turn even after the time is over.
+	// It is for tests, which are so short that a busy machine may leave them without a hand-over.
+	EachOnce bool
+}
+
+// limit returns the context for the next acquire of a goroutine that has had so many turns.
+// window ends with the measurement, and free some seconds later.
+func (s Shape) limit(window, free context.Context, turns int) context.Context {
+	if s.EachOnce && turns == 0 {
+		return free
+	}
+	return window
 }
 
 // String names the shape in results.
