@@ -34,10 +34,12 @@ func Holder(ctx context.Context, n Name) (s State, held bool, err error) {
 		return State{}, false, errNoInspector
 	}
 	var holders []State
+	began := time.Now()
 	err = n.guard.insist(ctx, n.name, func(ctx context.Context) (err error) {
 		holders, _, err = inspector.Inspect(ctx, n.name)
 		return err
 	})
+	enclosing(ctx).noteInner(n.guard.keyOf("Holder", n.name), began, err)
 	if err != nil {
 		return State{}, false, err
 	}
@@ -76,6 +78,7 @@ func WatchHolder(ctx context.Context, n Name) iter.Seq2[State, error] {
 			case <-time.After(watchEvery):
 			case <-ctx.Done(): // Holder returns the cause.
 			case <-n.guard.closed:
+				enclosing(ctx).noteInner(n.guard.keyOf("Holder", n.name), time.Now(), ErrClosed)
 				yield(State{}, ErrClosed)
 				return
 			}

@@ -100,24 +100,36 @@ func (c *call) troubles() map[innerKey]trouble {
 	return maps.Clone(n.troubles)
 }
 
-// innerCause returns the error of the earliest trouble, or nil. c may be nil.
+// innerCause returns the error of the earliest trouble, or nil. It returns a MaxHold only if there is
+// no other trouble. c may be nil.
 func (c *call) innerCause() error {
-	var first trouble
+	var first, maxHold trouble
 	for _, t := range c.troubles() {
-		if first.err == nil || t.at.Before(first.at) {
-			first = t
+		earliest := &first
+		if overran(t.err) != nil {
+			earliest = &maxHold
 		}
+		if earliest.err == nil || t.at.Before(earliest.at) {
+			*earliest = t
+		}
+	}
+	if first.err == nil {
+		return maxHold.err
 	}
 	return first.err
 }
 
 // passOn hands the troubles inside c's work to the work around it, and reports whether there are any.
+// Work that has reached its MaxHold has failed in spite of them, so it keeps them to itself.
 func (c *call) passOn() bool {
 	troubles := c.troubles()
+	if len(troubles) == 0 || c.reachedMaxHold(context.Cause(c.work)) {
+		return false
+	}
 	for key, t := range troubles {
 		c.outer.remember(key, t)
 	}
-	return len(troubles) > 0
+	return true
 }
 
 // noteTrouble tells the work around c that c was cut short.

@@ -24,39 +24,38 @@ const (
 // A nil error is a success. With any other, the work was interrupted if ctx has ended, or if a lost
 // lock, an unreachable store or a closed Guard has cut short the work or a call inside it. The
 // latter is known from [Cause], so it does not matter how the work wraps or replaces that error.
-// Everything else is a failure, including a lock that somebody else holds, and the [MaxHold] of
-// the work or of a call inside it.
+// Everything else is a failure, including a lock that somebody else holds. Work that reaches its
+// [MaxHold] has failed whatever happened inside it, and for the work around it that is an error like
+// any other.
 func Classify(ctx context.Context, err error) Verdict {
 	if err == nil {
 		return Succeeded
 	}
-	c, why := enclosing(ctx), endOf(ctx)
-	if why != nil {
-		if name, ok := overran(why); ok && (c == nil || c.guards(name)) {
-			return Failed
-		}
+	switch c, why := enclosing(ctx), endOf(ctx); {
+	case c.reachedMaxHold(why):
+		return Failed
+	case why != nil || interrupts(err) || interrupts(c.innerCause()):
 		return Interrupted
 	}
-	if why = err; !cutShort(why) {
-		why = c.innerCause()
-	}
-	if _, ok := overran(why); ok || why == nil {
-		return Failed
-	}
-	return Interrupted
+	return Failed
 }
 
-// overran returns the name whose MaxHold err is about.
-func overran(err error) (name string, ok bool) {
+// interrupts reports whether err comes from the locks, and not from a MaxHold.
+func interrupts(err error) bool { return cutShort(err) && overran(err) == nil }
+
+// overran returns the loss by MaxHold that err is about, or nil.
+func overran(err error) *LostError {
 	if lost, is := errors.AsType[*LostError](err); is && lost.Reason == LostMaxHold {
-		return lost.Name, true
+		return lost
 	}
-	return "", false
+	return nil
 }
 
-// guards reports whether name is a lock of c's own work, as opposed to one around it.
-func (c *call) guards(name string) bool {
-	return c.name == name || c.plan.group != nil && c.plan.group.calls[name] != nil
+// reachedMaxHold reports whether cause is the MaxHold of c's own work, as opposed to that of the work
+// around it. c may be nil.
+func (c *call) reachedMaxHold(cause error) bool {
+	lost := overran(cause)
+	return lost != nil && (c == nil || c.name == lost.Name || c.plan.group != nil && c.plan.group.calls[lost.Name] != nil)
 }
 
 // Cause returns why the work that got ctx may be unfinished, or nil. That is context.Cause if ctx

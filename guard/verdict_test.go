@@ -112,6 +112,26 @@ func TestClassifyKnowsOfInnerCallsWhoseErrorsAreHidden(t *testing.T) {
 		{"MaxHold", func(ctx context.Context, s scene) {
 			_ = guard.Do(ctx, s.With(guard.MaxHold(time.Second)).Name("a"), untilDone)
 		}, guard.Failed},
+		{"MaxHold and then an outage", func(ctx context.Context, s scene) {
+			_ = guard.Do(ctx, s.With(guard.MaxHold(time.Second)).Name("a"), untilDone)
+			s.refused(ctx, "b")
+		}, guard.Interrupted},
+		{"an outage and then MaxHold", func(ctx context.Context, s scene) {
+			s.refused(ctx, "b")
+			_ = guard.Do(ctx, s.With(guard.MaxHold(time.Second)).Name("a"), untilDone)
+		}, guard.Interrupted},
+		{"an outage inside a call that reaches MaxHold", func(ctx context.Context, s scene) {
+			_ = guard.Do(ctx, s.With(guard.MaxHold(time.Minute)).Name("a"), func(ctx context.Context) error {
+				s.refused(ctx, "b")
+				return untilDone(ctx)
+			})
+		}, guard.Failed},
+		{"an outage inside All that reaches MaxHold", func(ctx context.Context, s scene) {
+			_ = guard.All(ctx, []guard.Name{s.With(guard.MaxHold(time.Minute)).Name("a"), s.Name("c")}, func(ctx context.Context) error {
+				s.refused(ctx, "b")
+				return untilDone(ctx)
+			})
+		}, guard.Failed},
 		{"a timeout of its own", func(ctx context.Context, s scene) {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
@@ -130,6 +150,7 @@ func TestClassifyKnowsOfInnerCallsWhoseErrorsAreHidden(t *testing.T) {
 			require.NoError(t, guard.Do(t.Context(), newGuard(t, memstore.New()).Name("outer"), func(ctx context.Context) error {
 				tc.inner(ctx, s)
 				assert.Equal(t, tc.want, guard.Classify(ctx, errWork), tc.name)
+				assert.Equal(t, tc.want, guard.Classify(ctx, &guard.LostError{Name: "a", Reason: guard.LostMaxHold}), tc.name)
 				return nil
 			}))
 			require.NoError(t, s.Close(t.Context()))
@@ -137,7 +158,7 @@ func TestClassifyKnowsOfInnerCallsWhoseErrorsAreHidden(t *testing.T) {
 	}
 }
 
-// unreadable is a store whose saved values are out of reach.
+// unreadable is a store whose saved values and holders are out of reach.
 type unreadable struct{ *memstore.Store }
 
 func (unreadable) Load(context.Context, guard.Lease) (guard.Saved, error) {
@@ -148,10 +169,34 @@ func (unreadable) Save(context.Context, guard.Lease, guard.Saved) (guard.Version
 	return guard.Version{}, broken()
 }
 
+func (unreadable) Inspect(context.Context, string) (holders, queue []guard.State, err error) {
+	return nil, nil, broken()
+}
+
+func TestCauseKnowsOfAWatchThatShutdownHasEnded(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		g := newGuard(t, memstore.New())
+		ctx, done, err := g.Track(t.Context())
+		require.NoError(t, err)
+		stopped := make(chan error)
+		go func() { stopped <- g.Shutdown(t.Context()) }()
+		for _, err = range guard.WatchHolder(ctx, g.Name("a")) {
+			if err != nil {
+				break
+			}
+		}
+		require.ErrorIs(t, err, guard.ErrClosed)
+		require.ErrorIs(t, guard.Cause(ctx), guard.ErrClosed)
+		done()
+		require.NoError(t, <-stopped)
+	})
+}
+
 func TestCauseKnowsOfReadsAndWritesThatFailed(t *testing.T) {
 	for _, call := range []func(context.Context, guard.Name){
 		func(ctx context.Context, n guard.Name) { _, _, _ = guard.Load[int](ctx, n) },
 		func(ctx context.Context, n guard.Name) { _ = guard.Save(ctx, n, time.Hour, 1) },
+		func(ctx context.Context, n guard.Name) { _, _, _ = guard.Holder(ctx, n) },
 	} {
 		bubble(t, func(t *testing.T) {
 			n := newGuard(t, unreadable{memstore.New()}).Name("a")
