@@ -62,6 +62,9 @@ func (r *Run) w3(s session, shape Shape, rep int, dur time.Duration) (Metrics, e
 		session: s, name: fmt.Sprintf("w3-%s-%d-%v-%d#", s.Name, g, shape.Hold, rep), hold: shape.Hold, start: time.Now(),
 		counts: make([]float64, g), waits: make([]stats.Hist, g), hand: make([]stats.Hist, g),
 	}
+	if shape.EachOnce {
+		eachOnce(g, func(ctx context.Context, i int) { v.once(ctx, ctx, i) })
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	free, done := context.WithTimeout(context.Background(), dur+2*hangs)
@@ -70,11 +73,7 @@ func (r *Run) w3(s session, shape Shape, rep int, dur time.Duration) (Metrics, e
 	var wg sync.WaitGroup
 	for i := range g {
 		wg.Go(func() {
-			for {
-				ctx := shape.limit(ctx, free, int(v.counts[i]))
-				if ctx.Err() != nil {
-					return
-				}
+			for ctx.Err() == nil {
 				v.once(ctx, free, i)
 			}
 		})
@@ -87,6 +86,17 @@ func (r *Run) w3(s session, shape Shape, rep int, dur time.Duration) (Metrics, e
 	}
 	time.Sleep(settle)
 	return v.metrics(u, r.Servers[0].Left(v.name)), nil
+}
+
+// eachOnce calls turn on n goroutines and waits for them.
+func eachOnce(n int, turn func(ctx context.Context, i int)) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*hangs)
+	defer cancel()
+	var wg sync.WaitGroup
+	for i := range n {
+		wg.Go(func() { turn(ctx, i) })
+	}
+	wg.Wait()
 }
 
 // once acquires, works and releases as goroutine i; free is for giving the lock

@@ -75,6 +75,22 @@ func (r *Run) w4(c contest.Contestant, shape Shape, dur time.Duration) (Metrics,
 
 // contend is the child's part.
 func (j job) contend(s session, begin func() error) (report, error) {
+	name := "w4-" + s.Name
+	out := report{Turns: make([][]turnOf, j.Shape.Goroutines)}
+	var errs atomic.Int64
+	take := func(ctx, free context.Context, i int) {
+		t, err := j.once(ctx, free, s, name)
+		// A client that has copied the deadline to its socket may fail before ctx.Err is set.
+		switch deadline, _ := ctx.Deadline(); {
+		case err == nil:
+			out.Turns[i] = append(out.Turns[i], t)
+		case time.Now().Before(deadline):
+			errs.Add(1)
+		}
+	}
+	if j.Shape.EachOnce {
+		eachOnce(len(out.Turns), func(ctx context.Context, i int) { take(ctx, ctx, i) })
+	}
 	if err := begin(); err != nil {
 		return report{}, err
 	}
@@ -82,24 +98,11 @@ func (j job) contend(s session, begin func() error) (report, error) {
 	defer cancel()
 	free, done := context.WithTimeout(context.Background(), j.Dur+hangs)
 	defer done()
-	name := "w4-" + s.Name
-	out := report{Turns: make([][]turnOf, j.Shape.Goroutines)}
-	var errs atomic.Int64
 	var wg sync.WaitGroup
 	for i := range out.Turns {
 		wg.Go(func() {
-			for {
-				ctx := j.Shape.limit(ctx, free, len(out.Turns[i]))
-				if over(ctx) {
-					return
-				}
-				t, err := j.once(ctx, free, s, name)
-				switch {
-				case err == nil:
-					out.Turns[i] = append(out.Turns[i], t)
-				case !over(ctx):
-					errs.Add(1)
-				}
+			for ctx.Err() == nil {
+				take(ctx, free, i)
 			}
 		})
 	}
@@ -109,13 +112,6 @@ func (j job) contend(s session, begin func() error) (report, error) {
 	s.end()
 	out.Metrics = Metrics{"errors": float64(errs.Load())}
 	return out, nil
-}
-
-// over reports whether the deadline of ctx has passed. A client that has copied the deadline to its
-// socket may fail before ctx.Err is set, and that is no error of the contestant.
-func over(ctx context.Context) bool {
-	deadline, _ := ctx.Deadline()
-	return !time.Now().Before(deadline)
 }
 
 // once takes one turn; free is for giving the lock back when ctx has ended.

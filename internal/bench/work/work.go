@@ -4,7 +4,6 @@ package work
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"iter"
 	"strings"
@@ -57,18 +56,9 @@ type Shape struct {
 	TTL   time.Duration // instead of the run's
 	Only  []string      // contestants; all if empty
 
-	// EachOnce lets each goroutine of W3 and W4 wait for its first turn even after the time is over.
-	// It is for tests, which are so short that a busy machine may leave them without a hand-over.
+	// EachOnce gives each goroutine of W3 and W4 one counted turn before the time begins. It is for
+	// tests, which are so short that a busy machine may leave them without a hand-over.
 	EachOnce bool
-}
-
-// limit returns the context for the next acquire of a goroutine that has had so many turns.
-// window ends with the measurement, and free some seconds later.
-func (s Shape) limit(window, free context.Context, turns int) context.Context {
-	if s.EachOnce && turns == 0 {
-		return free
-	}
-	return window
 }
 
 // String names the shape in results.
