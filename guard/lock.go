@@ -74,7 +74,9 @@ func (l *Lock) Extend(ctx context.Context) error {
 		return invalid("Extend of the zero Lock")
 	}
 	if l.call.term.Valid() {
+		began := time.Now()
 		if err := l.call.term.Renew(ctx); l.call.term.Valid() {
+			enclosing(ctx).noteInner(l.call.guard.keyOf("Extend", l.call.name), began, err)
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"sync"
@@ -21,6 +22,7 @@ type nest struct {
 
 	mu       sync.Mutex
 	troubles map[innerKey]trouble
+	refusal  trouble // It is the latest refusal of the call's own token.
 }
 
 // trouble is a call inside the work that was cut short.
@@ -61,9 +63,42 @@ func (c *call) remember(key innerKey, t trouble) {
 	if _, known := n.troubles[key]; !known && len(n.troubles) >= maxInner {
 		key = innerKey{}
 	}
-	if !t.at.Before(n.troubles[key].at) {
+	old := n.troubles[key]
+	if old.err != nil && overran(t.err) != nil { // A retry that fails makes up for nothing.
+		t.err = old.err
+	}
+	if !t.at.Before(old.at) {
 		n.troubles[key] = t
 	}
+}
+
+// noteRefusal stores that a storage has refused the token of c's work.
+func (c *call) noteRefusal(key innerKey, err error) {
+	t := trouble{err: err, at: time.Now()}
+	c.remember(key, t)
+	n := c.ensureNest()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.refusal = t
+}
+
+// outerRefusal returns the error with which the token of a lock around c was refused since c began,
+// or nil. That lock is as good as lost, which concerns all work under it. c may be nil.
+func (c *call) outerRefusal() error {
+	if c == nil {
+		return nil
+	}
+	for outer := c.outer; outer != nil; outer = outer.outer {
+		if n := outer.nest.Load(); n != nil {
+			n.mu.Lock()
+			t := n.refusal
+			n.mu.Unlock()
+			if t.err != nil && !t.at.Before(c.began) {
+				return t.err
+			}
+		}
+	}
+	return nil
 }
 
 // makeUp clears a trouble inside c's work and all work around it, since a call has succeeded that
@@ -113,10 +148,10 @@ func (c *call) innerCause() error {
 			*earliest = t
 		}
 	}
-	if first.err == nil {
-		return maxHold.err
+	if first.err != nil {
+		return first.err
 	}
-	return first.err
+	return cmp.Or(c.outerRefusal(), maxHold.err)
 }
 
 // passOn hands the troubles inside c's work to the work around it, and reports whether there are any.
@@ -142,7 +177,7 @@ func (c *call) noteTrouble(err error) {
 func (c *call) noteEnd(err error) {
 	switch noted := c.begun && c.lost != nil; { // A loss is noted when it happens.
 	case c.outer == nil:
-	case err == nil:
+	case err == nil && c.returned: // A panic leaves no error.
 		c.outer.makeUp(c.guard.keyOf("", c.name), c.began, c)
 	case !c.passOn() && !noted && cutShort(err):
 		c.noteTrouble(err)

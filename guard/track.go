@@ -1,6 +1,9 @@
 package guard
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // tracked stands for work without a lock in errors. It is no name, since names have no braces.
 const tracked = "{tracked work}"
@@ -14,7 +17,7 @@ func (g *Guard) Track(ctx context.Context) (_ context.Context, done func(), _ er
 	if err := g.Err(); err != nil {
 		return nil, nil, err
 	}
-	c := &call{guard: g, name: tracked, ctx: ctx, outer: enclosing(ctx), plan: plainLock}
+	c := &call{guard: g, name: tracked, ctx: ctx, began: time.Now(), outer: enclosing(ctx), plan: plainLock}
 	if !c.track() {
 		c.noteTrouble(ErrClosed)
 		return nil, nil, ErrClosed

@@ -66,7 +66,8 @@ func TestADeadlineCountsBeforeItsTimerHasFired(t *testing.T) {
 func TestClassifyKnowsOfInnerCallsWhoseErrorsAreHidden(t *testing.T) {
 	type scene struct {
 		*guard.Guard
-		refused func(context.Context, string) // It makes a call during an outage.
+		refused func(context.Context, string)   // It makes a call during an outage.
+		extend  func(context.Context, ...int32) // It extends a lock once in each mode of the store.
 	}
 	for _, tc := range []struct {
 		name  string
@@ -99,6 +100,21 @@ func TestClassifyKnowsOfInnerCallsWhoseErrorsAreHidden(t *testing.T) {
 		{"an outage that the level between has coped with", func(ctx context.Context, s scene) {
 			_ = guard.Do(ctx, s.Name("b"), func(ctx context.Context) error { s.refused(ctx, "a"); return nil })
 		}, guard.Failed},
+		{"an outage and a panic of the level between", func(ctx context.Context, s scene) {
+			defer func() { _ = recover() }()
+			_ = guard.Do(ctx, s.Name("b"), func(ctx context.Context) error { s.refused(ctx, "a"); panic("a bug") })
+		}, guard.Interrupted},
+		{"an outage and a retry that panics", func(ctx context.Context, s scene) {
+			defer func() { _ = recover() }()
+			s.refused(ctx, "a")
+			_ = guard.All(ctx, []guard.Name{s.Name("a"), s.Name("b")}, func(context.Context) error { panic("a bug") })
+		}, guard.Interrupted},
+		{"an outage and a retry that reaches MaxHold", func(ctx context.Context, s scene) {
+			s.refused(ctx, "a")
+			_ = guard.Do(ctx, s.With(guard.MaxHold(time.Second)).Name("a"), untilDone)
+		}, guard.Interrupted},
+		{"an outage in Extend", func(ctx context.Context, s scene) { s.extend(ctx, refuses) }, guard.Interrupted},
+		{"an outage in Extend and a retry", func(ctx context.Context, s scene) { s.extend(ctx, refuses, passes) }, guard.Failed},
 		{"an outage under Acquire", func(ctx context.Context, s scene) {
 			lock, _ := guard.Acquire(ctx, s.Name("b"))
 			s.refused(lock.Context(), "a")
@@ -146,6 +162,16 @@ func TestClassifyKnowsOfInnerCallsWhoseErrorsAreHidden(t *testing.T) {
 				defer store.mode.Store(passes)
 				_, err := guard.Try(ctx, s.Name(name), nothing)
 				require.ErrorIs(t, err, guard.ErrUnavailable)
+			}
+			s.extend = func(ctx context.Context, modes ...int32) {
+				lock, err := guard.Acquire(ctx, s.Name("a"))
+				require.NoError(t, err)
+				for _, mode := range modes {
+					store.mode.Store(mode)
+					assert.Equal(t, mode == passes, lock.Extend(lock.Context()) == nil)
+				}
+				store.mode.Store(passes)
+				require.NoError(t, lock.Release())
 			}
 			require.NoError(t, guard.Do(t.Context(), newGuard(t, memstore.New()).Name("outer"), func(ctx context.Context) error {
 				tc.inner(ctx, s)
@@ -248,6 +274,36 @@ func TestCauseKnowsOfARefusedTokenWhoseErrorIsHidden(t *testing.T) {
 				assert.Equal(t, guard.Interrupted, guard.Classify(ctx, errWork))
 				return nil
 			}))
+		})
+	}
+}
+
+func TestARefusedTokenInterruptsTheWorkThatRunsUnderItsLock(t *testing.T) {
+	type level func(context.Context, *guard.Guard, func(context.Context))
+	for name, inside := range map[string]level{
+		"Do": func(ctx context.Context, g *guard.Guard, fn func(context.Context)) {
+			_ = guard.Do(ctx, g.Name("b"), func(ctx context.Context) error { fn(ctx); return nil })
+		},
+		"Track": func(ctx context.Context, g *guard.Guard, fn func(context.Context)) {
+			ctx, done, _ := g.Track(ctx)
+			defer done()
+			fn(ctx)
+		},
+	} {
+		bubble(t, func(t *testing.T) {
+			g := newGuard(t, memstore.New())
+			var verdicts []guard.Verdict
+			require.NoError(t, guard.Do(t.Context(), g.Name("a"), func(ctx context.Context) error {
+				inside(ctx, g, func(ctx context.Context) {
+					token := fence.For(ctx, "a")
+					_ = fence.Report(fence.By(ctx, "a"), &fence.StaleError{Name: "a", Presented: token, Seen: token + 1000})
+					verdicts = append(verdicts, guard.Classify(ctx, errWork))
+				})
+				time.Sleep(time.Second)
+				inside(ctx, g, func(ctx context.Context) { verdicts = append(verdicts, guard.Classify(ctx, errWork)) })
+				return nil
+			}))
+			assert.Equal(t, []guard.Verdict{guard.Interrupted, guard.Failed}, verdicts, "%s; later work is not concerned", name)
 		})
 	}
 }

@@ -12,7 +12,8 @@ import (
 const maxEarly = 10 * time.Second
 
 // RunDue does what [Run] would do at this moment, for callers with a scheduler of their own. It returns
-//   - (true, the last error of fn) if fn ran, joined with an error if the outcome was not recorded,
+//   - (true, the last error of fn) if fn ran, joined with an error if the outcome was not recorded
+//     or another due time is left to a later call,
 //   - (false, nil) if nothing is due, or a living replica has a scheduled run in progress,
 //   - (false, error) otherwise. The due time is then left to a later call.
 //
