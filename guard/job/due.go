@@ -123,11 +123,14 @@ func (r *replica) remaining(rec record, target time.Time, ran bool) (pause time.
 	return retryAt.Sub(now), !ran || retryAt.IsZero() || reached(next, retryAt)
 }
 
+// amendWait covers the release of the caller's own lost lease, which goes on in the background.
+const amendWait = 2 * time.Second
+
 // amend takes the lock again to save an outcome that the lease did not last for.
 func (r *replica) amend(ctx context.Context) (saved bool) {
 	a := r.unsaved
 	// Whatever fails here, the caller reports the error of the first try.
-	_ = guard.Do(ctx, r.name.Wait(0), func(ctx context.Context) error {
+	_ = guard.Do(ctx, r.name.Wait(amendWait), func(ctx context.Context) error {
 		rec, err := r.load(ctx)
 		saved = err == nil && a.fits(rec) && r.commit(ctx, a.record, a.closed) == nil
 		return nil

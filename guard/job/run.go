@@ -120,10 +120,18 @@ func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due 
 	if err != nil {
 		return err
 	}
-	return guard.Do(ctx, n, func(ctx context.Context) error {
-		res := r.hold(ctx, true)
+	var res result
+	err = guard.Do(ctx, n, func(ctx context.Context) error {
+		res = r.hold(ctx, true)
 		return joined(res.runErr, res.err)
 	})
+	if !res.ran || res.err == nil || !r.amend(ctx) {
+		return err
+	}
+	if lost, ok := errors.AsType[*guard.LostError](err); ok && !errors.Is(res.runErr, guard.ErrLost) {
+		return joined(res.runErr, lost)
+	}
+	return res.runErr
 }
 
 // joined is errors.Join that returns a single error as it is.
