@@ -80,7 +80,7 @@ func runUnder(ctx context.Context, names []Name, fn func(context.Context) error)
 	returned := false
 	defer func() {
 		cancel(nil)
-		if err = finishAll(calls, returned, err); ran {
+		if err = finishAll(calls, returned, err); together.group.last != nil { // The work began, and may have panicked.
 			for _, c := range calls {
 				c.noteEnd(err)
 			}

@@ -104,6 +104,10 @@ func TestClassifyKnowsOfInnerCallsWhoseErrorsAreHidden(t *testing.T) {
 			defer func() { _ = recover() }()
 			_ = guard.Do(ctx, s.Name("b"), func(ctx context.Context) error { s.refused(ctx, "a"); panic("a bug") })
 		}, guard.Interrupted},
+		{"an outage and a panic under All", func(ctx context.Context, s scene) {
+			defer func() { _ = recover() }()
+			_ = guard.All(ctx, []guard.Name{s.Name("b"), s.Name("c")}, func(ctx context.Context) error { s.refused(ctx, "a"); panic("a bug") })
+		}, guard.Interrupted},
 		{"an outage and a retry that panics", func(ctx context.Context, s scene) {
 			defer func() { _ = recover() }()
 			s.refused(ctx, "a")

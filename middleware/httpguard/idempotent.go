@@ -138,6 +138,7 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body []b
 	out, returned := newCapture(w), false
 	defer func() {
 		if !returned { // The handler has panicked or called runtime.Goexit.
+			done()
 			c.finish(c.record(stateUnknown))
 			out.discard()
 		}

@@ -3,6 +3,7 @@ package httpguard_test
 import (
 	"context"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -121,5 +122,24 @@ func TestAReadUnderTheLockClearsAReadThatFailed(t *testing.T) {
 		require.ErrorIs(t, read(ctx), guard.ErrUnavailable)
 		k.cut.Store(false)
 		require.NoError(t, guard.Do(ctx, g.Name("account"), read))
+	})
+}
+
+// The work around the handler must learn of the outage, although the handler never returns.
+func TestAHandlerThatPanicsPassesOnTheOutageInsideIt(t *testing.T) {
+	withService(t, 1, func(t *testing.T, s *service) {
+		k := &link{Store: s.store}
+		g, err := guard.New(k, guard.Wait(time.Second))
+		require.NoError(t, err)
+		ctx, done, err := g.Track(t.Context())
+		require.NoError(t, err)
+		defer done()
+		k.cut.Store(true)
+		defer k.cut.Store(false)
+		h, _ := s.replica(func(_ http.ResponseWriter, r *http.Request) {
+			panic(guard.Do(r.Context(), g.Name("account"), finishes))
+		})
+		require.Panics(t, func() { h.ServeHTTP(httptest.NewRecorder(), payment().WithContext(ctx)) })
+		assert.ErrorIs(t, guard.Cause(ctx), guard.ErrUnavailable)
 	})
 }
