@@ -123,14 +123,12 @@ func (r *replica) remaining(rec record, target time.Time, ran bool) (pause time.
 	return retryAt.Sub(now), !ran || retryAt.IsZero() || reached(next, retryAt)
 }
 
-// amendWait covers the release of the caller's own lost lease, which goes on in the background.
-const amendWait = 2 * time.Second
-
-// amend takes the lock again to save an outcome that the lease did not last for.
+// amend takes the lock again to save an outcome that the lease did not last for. Whatever the name's
+// own limit is, it waits for the release of that lease, which goes on in the background.
 func (r *replica) amend(ctx context.Context) (saved bool) {
-	a := r.unsaved
+	a, wait := r.unsaved, min(2*time.Second+4*r.trip, patience)
 	// Whatever fails here, the caller reports the error of the first try.
-	_ = guard.Do(ctx, r.name.Wait(amendWait), func(ctx context.Context) error {
+	_ = guard.Do(ctx, r.name.With(guard.Wait(wait)), func(ctx context.Context) error {
 		rec, err := r.load(ctx)
 		saved = err == nil && a.fits(rec) && r.commit(ctx, a.record, a.closed) == nil
 		return nil

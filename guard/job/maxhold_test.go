@@ -13,40 +13,69 @@ import (
 	"github.com/holdfast-go/holdfast/guard/memstore"
 )
 
-// slowRelease is a store in which a release takes a while to arrive.
-type slowRelease struct{ *memstore.Store }
+// distant is a store whose requests take half a round trip each way. Releases take a little longer.
+type distant struct {
+	*memstore.Store
 
-func (s slowRelease) Release(ctx context.Context, l guard.Lease) error {
-	time.Sleep(100 * time.Millisecond)
+	trip time.Duration
+}
+
+func (s distant) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
+	time.Sleep(s.trip / 2)
+	defer time.Sleep(s.trip / 2)
+	return s.Store.Acquire(ctx, r)
+}
+
+func (s distant) Release(ctx context.Context, l guard.Lease) error {
+	time.Sleep(s.trip/2 + 100*time.Millisecond)
+	defer time.Sleep(s.trip / 2)
 	return s.Store.Release(ctx, l)
+}
+
+func (s distant) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) {
+	time.Sleep(s.trip / 2)
+	defer time.Sleep(s.trip / 2)
+	return s.Store.Load(ctx, l)
 }
 
 // The lease is released in the background after MaxHold, so the caller has to wait for the lock to
 // save the outcome. Otherwise the job would show as running, and later as failed without its error.
 func TestSingleCallsRecordARunThatReachesMaxHold(t *testing.T) {
-	cleansUp := func(ctx context.Context, _ time.Time) error {
-		<-ctx.Done()
-		time.Sleep(time.Second)
-		return assert.AnError
+	runNow := func(ctx context.Context, n guard.Name, fn work) error { return job.RunNow(ctx, n, fn) }
+	runDue := func(ctx context.Context, n guard.Name, fn work) error {
+		_, err := job.RunDue(ctx, n, hourly, fn)
+		return err
 	}
-	for name, call := range map[string]func(context.Context, guard.Name) error{
-		"RunNow": func(ctx context.Context, n guard.Name) error { return job.RunNow(ctx, n, cleansUp) },
-		"RunDue": func(ctx context.Context, n guard.Name) error {
-			_, err := job.RunDue(ctx, n, hourly, cleansUp)
-			return err
-		},
+	for name, tc := range map[string]struct {
+		call   func(context.Context, guard.Name, work) error
+		wait   guard.Option
+		trip   time.Duration
+		result error
+		want   job.State
+	}{
+		"RunNow":            {runNow, guard.Wait(time.Minute), 0, assert.AnError, job.Failed},
+		"RunDue":            {runDue, guard.Wait(time.Minute), 0, assert.AnError, job.Failed},
+		"NoWait":            {runNow, guard.NoWait(), 0, assert.AnError, job.Failed},
+		"a slow link":       {runNow, guard.Wait(time.Minute), 2 * time.Second, assert.AnError, job.Failed},
+		"RunNow that ended": {runNow, guard.Wait(time.Minute), 0, nil, job.Succeeded},
+		"RunDue that ended": {runDue, guard.Wait(time.Minute), 0, nil, job.Succeeded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inFleet(t, func(t *testing.T, f *fleet) {
-				f.store = slowRelease{memstore.New()}
-				err := call(t.Context(), f.member(guard.MaxHold(5*time.Second)).name)
-				require.ErrorIs(t, err, assert.AnError)
-				require.ErrorIs(t, err, guard.ErrLost)
-				assert.NotContains(t, err.Error(), "not recorded")
+				f.store = distant{memstore.New(), tc.trip}
+				err := tc.call(t.Context(), f.member(guard.MaxHold(time.Minute), tc.wait).name, func(ctx context.Context, _ time.Time) error {
+					<-ctx.Done()
+					time.Sleep(time.Second)
+					return tc.result
+				})
+				require.ErrorIs(t, err, tc.result)
 				info := f.status()
-				require.Equal(t, job.Failed, info.State)
-				assert.Contains(t, info.Runs[0].Error, assert.AnError.Error())
-				assert.Len(t, f.reported(guard.JobFailed), 1)
+				require.Equal(t, tc.want, info.State)
+				assert.Len(t, f.reported(guard.JobKind(tc.want)), 1)
+				if tc.result != nil {
+					require.ErrorIs(t, err, guard.ErrLost)
+					assert.Equal(t, err.Error(), info.Runs[0].Error)
+				}
 			})
 		})
 	}

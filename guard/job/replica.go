@@ -32,7 +32,8 @@ type replica struct {
 	since   time.Time // policy.from by the local clock, until the store has answered
 	clock   clock
 	unsaved *amendment
-	slow    bool // The last request for the lock was not answered in time.
+	trip    time.Duration // of the last read under the lock
+	slow    bool          // The last request for the lock was not answered in time.
 
 	// The last look found nothing to do in this version of the record before wake.
 	idle    bool
@@ -75,10 +76,12 @@ func (r *replica) fetch(ctx context.Context) (guard.Saved, error) {
 }
 
 func (r *replica) load(ctx context.Context) (record, error) {
+	asked := time.Now()
 	saved, err := r.fetch(ctx)
 	if err != nil {
 		return record{}, err
 	}
+	r.trip = time.Since(asked)
 	return parse(r.about.Name, saved.Value)
 }
 

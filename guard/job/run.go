@@ -125,13 +125,10 @@ func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due 
 		res = r.hold(ctx, true)
 		return joined(res.runErr, res.err)
 	})
-	if !res.ran || res.err == nil || !r.amend(ctx) {
-		return err
+	if res.ran && res.err != nil && r.amend(ctx) {
+		return res.runErr
 	}
-	if lost, ok := errors.AsType[*guard.LostError](err); ok && !errors.Is(res.runErr, guard.ErrLost) {
-		return joined(res.runErr, lost)
-	}
-	return res.runErr
+	return err
 }
 
 // joined is errors.Join that returns a single error as it is.
