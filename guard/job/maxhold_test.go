@@ -41,7 +41,6 @@ func (s distant) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) {
 // The lease is released in the background after MaxHold, so the caller has to wait for the lock to
 // save the outcome. Otherwise the job would show as running, and later as failed without its error.
 func TestSingleCallsRecordARunThatReachesMaxHold(t *testing.T) {
-	runNow := func(ctx context.Context, n guard.Name, fn work) error { return job.RunNow(ctx, n, fn) }
 	runDue := func(ctx context.Context, n guard.Name, fn work) error {
 		_, err := job.RunDue(ctx, n, hourly, fn)
 		return err
@@ -53,11 +52,11 @@ func TestSingleCallsRecordARunThatReachesMaxHold(t *testing.T) {
 		result error
 		want   job.State
 	}{
-		"RunNow":            {runNow, guard.Wait(time.Minute), 0, assert.AnError, job.Failed},
+		"RunNow":            {job.RunNow, guard.Wait(time.Minute), 0, assert.AnError, job.Failed},
 		"RunDue":            {runDue, guard.Wait(time.Minute), 0, assert.AnError, job.Failed},
-		"NoWait":            {runNow, guard.NoWait(), 0, assert.AnError, job.Failed},
-		"a slow link":       {runNow, guard.Wait(time.Minute), 2 * time.Second, assert.AnError, job.Failed},
-		"RunNow that ended": {runNow, guard.Wait(time.Minute), 0, nil, job.Succeeded},
+		"NoWait":            {job.RunNow, guard.NoWait(), 0, assert.AnError, job.Failed},
+		"a slow link":       {job.RunNow, guard.Wait(time.Minute), 2 * time.Second, assert.AnError, job.Failed},
+		"RunNow that ended": {job.RunNow, guard.Wait(time.Minute), 0, nil, job.Succeeded},
 		"RunDue that ended": {runDue, guard.Wait(time.Minute), 0, nil, job.Succeeded},
 	} {
 		t.Run(name, func(t *testing.T) {
