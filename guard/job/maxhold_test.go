@@ -2,6 +2,8 @@ package job_test
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"testing"
 	"time"
 
@@ -51,13 +53,14 @@ func TestSingleCallsRecordARunThatReachesMaxHold(t *testing.T) {
 		trip   time.Duration
 		result error
 		want   job.State
+		lost   bool // The call returns ErrLost.
 	}{
-		"RunNow":            {job.RunNow, guard.Wait(time.Minute), 0, assert.AnError, job.Failed},
-		"RunDue":            {runDue, guard.Wait(time.Minute), 0, assert.AnError, job.Failed},
-		"NoWait":            {job.RunNow, guard.NoWait(), 0, assert.AnError, job.Failed},
-		"a slow link":       {job.RunNow, guard.Wait(time.Minute), 2 * time.Second, assert.AnError, job.Failed},
-		"RunNow that ended": {job.RunNow, guard.Wait(time.Minute), 0, nil, job.Succeeded},
-		"RunDue that ended": {runDue, guard.Wait(time.Minute), 0, nil, job.Succeeded},
+		"RunNow":            {job.RunNow, guard.Wait(time.Minute), 0, assert.AnError, job.Failed, true},
+		"RunDue":            {runDue, guard.Wait(time.Minute), 0, assert.AnError, job.Failed, true},
+		"NoWait":            {job.RunNow, guard.NoWait(), 0, assert.AnError, job.Failed, true},
+		"a slow link":       {job.RunNow, guard.Wait(time.Minute), 2 * time.Second, assert.AnError, job.Failed, true},
+		"RunNow that ended": {job.RunNow, guard.Wait(time.Minute), 0, nil, job.Succeeded, true},
+		"RunDue that ended": {runDue, guard.Wait(time.Minute), 0, nil, job.Succeeded, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inFleet(t, func(t *testing.T, f *fleet) {
@@ -67,12 +70,13 @@ func TestSingleCallsRecordARunThatReachesMaxHold(t *testing.T) {
 					time.Sleep(time.Second)
 					return tc.result
 				})
-				require.ErrorIs(t, err, tc.result)
+				assert.Equal(t, tc.lost, errors.Is(err, guard.ErrLost))
+				assert.NotContains(t, fmt.Sprint(err), "not recorded")
 				info := f.status()
 				require.Equal(t, tc.want, info.State)
 				assert.Len(t, f.reported(guard.JobKind(tc.want)), 1)
 				if tc.result != nil {
-					require.ErrorIs(t, err, guard.ErrLost)
+					require.ErrorIs(t, err, tc.result)
 					assert.Equal(t, err.Error(), info.Runs[0].Error)
 				}
 			})

@@ -112,8 +112,9 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 }
 
 // RunNow calls fn under the job's lock, with the present time in UTC as due, and returns its error.
-// It waits for a run in progress as [guard.Do] does. The run is recorded as manual and is never
-// repeated. It replaces no scheduled run: one that comes due meanwhile begins afterwards.
+// Like [guard.Do], it waits for a run in progress, and reports a lost lock even if fn has succeeded.
+// The run is recorded as manual and is never repeated. It replaces no scheduled run: one that comes
+// due meanwhile begins afterwards.
 func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due time.Time) error) (err error) {
 	defer func() { guard.ReportEnd(ctx, n, err) }()
 	r, err := newReplica(ctx, n, fn)
@@ -125,10 +126,13 @@ func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due 
 		res = r.hold(ctx, true)
 		return joined(res.runErr, res.err)
 	})
-	if res.ran && res.err != nil && r.amend(ctx) {
-		return res.runErr
+	if !res.ran || res.err == nil || !r.amend(ctx) {
+		return err
 	}
-	return err
+	if lost, ok := errors.AsType[*guard.LostError](err); ok && !errors.Is(res.runErr, guard.ErrLost) {
+		return joined(res.runErr, lost)
+	}
+	return res.runErr
 }
 
 // joined is errors.Join that returns a single error as it is.
