@@ -40,7 +40,7 @@ func (o *once) refused(ctx context.Context, held State) (skip bool, err error) {
 		outdated = true // There was a later run, so a node of a redlock has missed the end of this cool-down.
 	case last.Token > held.Token && held.Token != 0 && time.Since(o.watched.first) < time.Second:
 		// The name has changed hands since the refusal.
-	case h.supported && !held.Rests && strings.HasPrefix(held.Trace, traceTag):
+	case (h.supported || h.denied) && !held.Rests && strings.HasPrefix(held.Trace, traceTag):
 		// Its holder would have recorded a run. Repeated requests extend such a lease just as a run does.
 	default:
 		skip, outdated = o.judgeUnrecorded(held, h)

@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,35 +23,6 @@ import (
 // maxHeartbeat bounds how long a caller waits to learn that a run beyond its cool-down is alive.
 const maxHeartbeat = 5 * time.Second
 
-// history is a job's record together with the store's clock.
-type history struct {
-	runs.Record
-	supported bool
-	loaded    time.Time // by this process's clock
-	clock     time.Time // the same moment by the store's
-}
-
-func (h history) storeTime(t time.Time) time.Time { return h.clock.Add(t.Sub(h.loaded)).UTC() }
-
-// unsupported reports whether a store will never take a record, for want of a migration or a right.
-func unsupported(err error) bool { return permanent(err) && !errors.Is(err, ErrLost) }
-
-func loadHistory(ctx context.Context, n Name) (history, error) {
-	saved, err := load(ctx, n)
-	if err != nil && (ctx.Err() != nil || !unsupported(err)) {
-		return history{}, err
-	}
-	record, ok := runs.Parse(saved.Value)
-	if !ok {
-		return history{}, invalid("OncePer(%q): the name has a saved value that is no record of runs", n.name)
-	}
-	if record.Job != nil {
-		return history{}, invalid("OncePer(%q): package job runs this name; job.Forget frees it", n.name)
-	}
-	now := time.Now()
-	return history{Record: record, supported: err == nil, loaded: now, clock: cmp.Or(saved.Time, now)}, nil
-}
-
 // runner is a call of OncePer that has the lease.
 type runner struct {
 	*once
@@ -69,11 +39,14 @@ type runner struct {
 func (o *once) attempt(c *call, fn func(context.Context) error) (ran bool, err error) {
 	r := &runner{once: o, call: c}
 	err = c.run(func(ctx context.Context) error {
-		h, err := loadHistory(ctx, o.name)
-		if err != nil {
-			return err
+		// Others take the renewals of an untagged lease for a run, so its holder must not wait for a record.
+		if r.earlier = noHistory(); c.plan.tagged {
+			h, err := loadHistory(ctx, o.name)
+			if err != nil {
+				return err
+			}
+			r.earlier = h
 		}
-		r.earlier = h
 		if skip, err := r.resumeCoolDown(ctx); skip || err != nil {
 			return err
 		}
@@ -115,7 +88,7 @@ func (r *runner) resumeCoolDown(ctx context.Context) (skip bool, err error) {
 	}
 	r.run, r.earlier.Runs = last, r.earlier.Runs[1:]
 	r.run.Token, r.run.CoolDown = r.call.token(), r.coolDown
-	err = r.record(ctx)
+	err = r.firstRecord(ctx)
 	return r.earlier.supported, err
 }
 
@@ -126,7 +99,7 @@ var errNoRecord = errors.New("guard: the store takes no record of runs")
 func (r *runner) claim(ctx context.Context) error {
 	c, g := r.call, r.call.guard
 	r.run = runs.Run{State: runs.Claimed, Token: c.token(), Holder: g.policy.label, Began: r.earlier.storeTime(time.Now()), CoolDown: r.coolDown}
-	if err := r.record(ctx); err != nil {
+	if err := r.firstRecord(ctx); err != nil {
 		return err
 	}
 	if ctx.Err() != nil {
@@ -223,9 +196,15 @@ func (r *runner) record(ctx context.Context) error {
 		r.run.Alive = r.earlier.storeTime(time.Now()).Add(r.call.guard.policy.ttl)
 	}
 	text, err := r.earlier.With(r.run)
-	if err == nil {
-		err = r.call.save(ctx, text, 2*r.period+time.Hour)
+	if err != nil {
+		return err
 	}
+	return twice(func() error { return r.call.save(ctx, text, 2*r.period+time.Hour) })
+}
+
+// firstRecord is the save that finds out whether the store takes records from this process.
+func (r *runner) firstRecord(ctx context.Context) error {
+	err := r.record(ctx)
 	if ctx.Err() == nil && unsupported(err) {
 		r.earlier.supported, err = false, nil
 	}

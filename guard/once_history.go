@@ -1,0 +1,62 @@
+package guard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/holdfast-go/holdfast/internal/runs"
+)
+
+// history is a job's record together with the store's clock.
+type history struct {
+	runs.Record
+	supported bool
+	denied    bool      // The store has not said that it lacks records, but has refused to show this one.
+	loaded    time.Time // by this process's clock
+	clock     time.Time // the same moment by the store's
+}
+
+// noHistory is the history of a job that runs without a record.
+func noHistory() history {
+	now := time.Now()
+	return history{loaded: now, clock: now}
+}
+
+func (h history) storeTime(t time.Time) time.Time { return h.clock.Add(t.Sub(h.loaded)).UTC() }
+
+// unsupported reports whether a store will not take a record, for want of a migration or a right.
+func unsupported(err error) bool { return permanent(err) && !errors.Is(err, ErrLost) }
+
+// twice repeats a refused request once. A missing right is refused again, unlike a request that has
+// met a panic in a hook or a change of the password, although all these errors are permanent.
+func twice(request func() error) error {
+	if err := request(); !unsupported(err) || errors.Is(err, ErrUnsupported) {
+		return err
+	}
+	return request()
+}
+
+func loadHistory(ctx context.Context, n Name) (history, error) {
+	var saved Saved
+	err := twice(func() (err error) {
+		saved, err = load(ctx, n)
+		return err
+	})
+	if err != nil && (ctx.Err() != nil || !unsupported(err)) {
+		return history{}, err
+	}
+	record, ok := runs.Parse(saved.Value)
+	if !ok {
+		return history{}, invalid("OncePer(%q): the name has a saved value that is no record of runs", n.name)
+	}
+	if record.Job != nil {
+		return history{}, invalid("OncePer(%q): package job runs this name; job.Forget frees it", n.name)
+	}
+	now := time.Now()
+	return history{
+		Record: record, supported: err == nil, denied: err != nil && !errors.Is(err, ErrUnsupported),
+		loaded: now, clock: cmp.Or(saved.Time, now),
+	}, nil
+}
