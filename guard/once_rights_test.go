@@ -128,6 +128,32 @@ func TestARunKeepsItsRecordWhenARightComesBack(t *testing.T) {
 	})
 }
 
+// With only a claim in the record, others would get errors for the whole cool-down.
+func TestAnOutcomeWaitsForARightThatWasLostAfterTheClaim(t *testing.T) {
+	for kind, failure := range map[string]error{"an outage": broken(), "a refusal": noRightError{}} {
+		t.Run(kind, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				store, back := memstore.New(), time.Now().Add(time.Second)
+				holder := newGuard(t, &pickyRecords{Store: store, fail: func(request int32, _ bool) error {
+					if request > 2 && time.Now().Before(back) {
+						return failure
+					}
+					return nil
+				}})
+				require.True(t, ranNow(t, holder.Name("job"), time.Hour))
+
+				time.Sleep(time.Minute)
+				other := newGuard(t, store).Name("job")
+				saved, err := guard.LoadSaved(t.Context(), other)
+				require.NoError(t, err)
+				record, _ := runs.Parse(saved.Value)
+				assert.Equal(t, runs.Succeeded, record.Last().State)
+				assert.False(t, ranNow(t, other, time.Hour))
+			})
+		})
+	}
+}
+
 func TestAJobRunsWithoutTheRightToItsRecord(t *testing.T) {
 	for kind, mayLoad := range map[string]bool{"no access": false, "read access": true} {
 		t.Run(kind, func(t *testing.T) {

@@ -180,9 +180,14 @@ func (r *runner) conclude(ctx context.Context, err error) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
+	unsaved := r.record(ctx)
+	for unsupported(unsaved) && ctx.Err() == nil { // The store has taken the claim, so the right may come back.
+		pause(ctx, time.Second/2)
+		unsaved = r.record(ctx)
+	}
 	// A prompt ErrLost reveals a loss during the work. A late one may be that of a lease that has run
 	// out since, or that the next caller has ended because it saw this outcome.
-	lost := errors.Is(r.record(ctx), ErrLost) && time.Since(returned) < releaseIn && time.Now().Before(c.term.Until())
+	lost := errors.Is(unsaved, ErrLost) && time.Since(returned) < releaseIn && time.Now().Before(c.term.Until())
 	r.stood = valid && r.earlier.supported && !lost
 }
 
