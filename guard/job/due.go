@@ -100,6 +100,9 @@ func (r *replica) runUntil(ctx context.Context, target time.Time) (ran bool, run
 // alive reports whether the other replica's run has just begun, or its lease was renewed since this
 // call first saw that it would end at expiry. A killed runner's lease also lasts for a while.
 func (r *replica) alive(res result, expiry *time.Time) bool {
+	if r.unsaved.fits(res.record) { // The start is this call's own, and so is the lease that is left.
+		return false
+	}
 	held, ok := errors.AsType[*guard.HeldError](res.err)
 	if !ok || r.clock.now().Sub(res.record.Last().Began).Abs() < 2*time.Second {
 		return true

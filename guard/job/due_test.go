@@ -1,7 +1,9 @@
 package job_test
 
 import (
+	"context"
 	"io"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -84,5 +86,49 @@ func TestRunDueDoesNotSkipSilently(t *testing.T) {
 		m.cut.Store(true)
 		_, err = job.RunDue(t.Context(), m.name, hourly, succeed)
 		require.ErrorIs(t, err, guard.ErrUnavailable)
+	})
+}
+
+// deafAtTheStart stores the start of a run but loses the answer, and then fails the requests that
+// would take the start back or release the lease.
+type deafAtTheStart struct {
+	*member
+	until atomic.Pointer[time.Time]
+}
+
+func (d *deafAtTheStart) failing() bool {
+	until := d.until.Load()
+	return until != nil && time.Now().Before(*until)
+}
+
+func (d *deafAtTheStart) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.Version, error) {
+	if d.until.CompareAndSwap(nil, new(time.Now().Add(time.Second))) {
+		_, _ = d.member.Save(ctx, l, v)
+	}
+	if d.failing() {
+		return guard.Version{}, guard.ErrUnavailable
+	}
+	return d.member.Save(ctx, l, v)
+}
+
+func (d *deafAtTheStart) Release(ctx context.Context, l guard.Lease) error {
+	if d.failing() {
+		return guard.ErrUnavailable
+	}
+	return d.member.Release(ctx, l)
+}
+
+// RunDue took the recent start in the record and its own lease for another replica's run.
+func TestRunDueDoesNotTakeItsOwnAbandonedStartForARun(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.at("1h")
+		store := &deafAtTheStart{member: f.member()}
+		locks, err := guard.New(store, guard.MaxHold(500*time.Millisecond), guard.ReleaseWithin(time.Millisecond))
+		require.NoError(t, err)
+		ran, err := job.RunDue(t.Context(), locks.Name("report"), hourly, succeed, job.AtMostOnce())
+		require.NoError(t, err)
+		assert.True(t, ran)
+		assert.Equal(t, []string{"01:00 succeeded 1"}, f.history())
+		require.NoError(t, locks.Close(t.Context()))
 	})
 }
