@@ -74,6 +74,27 @@ func TestASilentHandlerThatWasCutShortIsNoSuccess(t *testing.T) {
 	})
 }
 
+func TestABodyThatWasCutShortOfItsLengthIsNoSuccess(t *testing.T) {
+	for body, want := range map[string]int{"half": 500, "complete": 200} {
+		withService(t, 1, func(t *testing.T, s *service) {
+			handler := func(w http.ResponseWriter, r *http.Request) {
+				w.Header().Set("Content-Length", "8")
+				_, _ = w.Write([]byte(body))
+				<-r.Context().Done()
+			}
+			once, _ := s.replica(handler)
+			locked := httpguard.New(inMemory(t), httpguard.Header("User"))(http.HandlerFunc(handler))
+			for _, h := range []http.Handler{once, locked} {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				w := answers(t, h, payment().WithContext(ctx), want)
+				cancel()
+				assert.NotContains(t, w.Body.String(), "half")
+			}
+			answers(t, once, payment(), want)
+		})
+	}
+}
+
 func TestWhichResponsesFreeTheKey(t *testing.T) {
 	invalid := httpguard.FreeKeyIf(func(status int, _ http.Header) bool { return status == http.StatusBadRequest })
 	marked := httpguard.FreeKeyIf(func(status int, h http.Header) bool {

@@ -113,10 +113,11 @@ func replace(h, by http.Header) {
 	maps.Copy(h, by)
 }
 
-// unfinished returns an error if a handler that has returned chose no status and may have been cut
-// short. net/http would answer 200 for it.
+// unfinished returns an error if a handler that has returned may have been cut short, and chose no
+// status or wrote less than its Content-Length. net/http would answer 200 for it.
 func (w *writer) unfinished(ctx context.Context) error {
-	if w.status != 0 || w.hijacked {
+	partial := w.size < w.length && hasBody(w.status) && !w.head && !w.sent
+	if w.status != 0 && !partial || w.hijacked {
 		return nil
 	}
 	if cause := guard.Cause(ctx); cause != nil {
