@@ -94,7 +94,7 @@ func (q *quorum) copyCoolDown(ctx context.Context, want guard.State, n *node) {
 		_ = use(n, func(i guard.Inspector) error { return i.Break(ctx, want.Name, before[0].Token) })
 	}
 	r := guard.Request{Name: want.Name, Owner: ownerOf(rand.Text(), 1), TTL: shortTTL, Label: want.Holder, Trace: want.Trace, Grace: true}
-	l, err := n.occupy(ctx, r, func() bool { return false })
+	l, err := n.occupy(ctx, r, nil)
 	if err != nil {
 		n.withdraw(r.Owner)
 		return // A grant whose answer was lost ends within shortTTL.
