@@ -1,0 +1,53 @@
+package job
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/runs"
+)
+
+// List returns the [Status] of every job in the store, ordered by name. It reads all saved values in
+// small steps, and leaves out those of [guard.OncePer] and [guard.Save].
+func List(ctx context.Context, store guard.Store) ([]Info, error) {
+	saver, ok := guard.As[guard.Saver](store)
+	if !ok {
+		return nil, fmt.Errorf("%w: jobs need a store that is a guard.Saver", guard.ErrUnsupported)
+	}
+	found := map[string]guard.Saved{}
+	err := saver.ListSaved(ctx, func(name string, saved guard.Saved) bool {
+		if stored, _ := runs.Parse(saved.Value); stored.Job != nil {
+			found[name] = saved
+		}
+		return true
+	})
+	if err != nil {
+		return nil, err
+	}
+	jobs := make([]Info, 0, len(found))
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		src := source{name: name}
+		src.load = func() (guard.Saved, error) {
+			return saver.Load(ctx, guard.Lease{Request: guard.Request{Name: name}})
+		}
+		src.held = func() (bool, error) {
+			inspector, ok := guard.As[guard.Inspector](store)
+			if !ok {
+				return false, guard.ErrUnsupported
+			}
+			holders, _, err := inspector.Inspect(ctx, name)
+			return len(holders) > 0, err
+		}
+		info, err := src.info(found[name])
+		if err != nil {
+			return nil, err
+		}
+		if info.State != "" {
+			jobs = append(jobs, info)
+		}
+	}
+	return jobs, nil
+}
