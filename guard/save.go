@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/jsonvalue"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 const maxKeep = 10 * 366 * 24 * time.Hour
@@ -16,8 +17,10 @@ const maxKeep = 10 * 366 * 24 * time.Hour
 // value outlives the lock and blocks nobody, so a leader can leave its position to the next one.
 //
 // The value is stored as JSON of at most 64 KiB, readable for everybody who can read the store.
-// The old value stays if Save returns [ErrInvalid] (ctx does not hold n, or v is too large or
-// would be corrupted by JSON) or [ErrUnsupported] (the store is no [Saver], or lacks a migration).
+// The old value stays if Save returns [ErrInvalid] (ctx does not hold n, v is too large or would be
+// corrupted by JSON, or a job or [OncePer] has its record there) or [ErrUnsupported] (the store is no
+// [Saver], or lacks a migration). To rule out a record, a holder that has not called [Load] reads
+// the value before its first write.
 //
 // Save returns [ErrLost] if the lease is over. It tries an unreachable store for 30 s or until ctx
 // ends. After those errors v may have been stored, but it never replaces a later value.
@@ -54,14 +57,22 @@ func Load[T any](ctx context.Context, n Name) (v T, ok bool, err error) {
 
 func load(ctx context.Context, n Name) (saved Saved, err error) {
 	l := Lease{Request: Request{Name: n.name}}
-	if c, live := callOf(ctx, n.guard.core, n.name); live && c.token() != 0 {
+	c, live := callOf(ctx, n.guard.core, n.name)
+	if live = live && c.token() != 0; live {
 		l = c.currentLease()
 	}
-	saver, err := n.guard.saver()
+	if saved, err = n.guard.read(ctx, n.name, l); err == nil && live {
+		c.noteValue(saved.Value)
+	}
+	return saved, err
+}
+
+func (g *core) read(ctx context.Context, name string, l Lease) (saved Saved, err error) {
+	saver, err := g.saver()
 	if err != nil {
 		return saved, err
 	}
-	err = n.guard.insist(ctx, n.name, func(ctx context.Context) (err error) {
+	err = g.insist(ctx, name, func(ctx context.Context) (err error) {
 		saved, err = saver.Load(ctx, l)
 		return err
 	})
@@ -82,9 +93,49 @@ func write(ctx context.Context, n Name, text string, keep time.Duration) error {
 		return c.lostError()
 	}
 	began := time.Now()
-	err := c.save(ctx, text, keep)
+	err := c.protectRecord(ctx)
+	if err == nil {
+		err = c.save(ctx, text, keep)
+	}
 	enclosing(ctx).noteInner(n.guard.keyOf("Save", n.name), began, err)
 	return err
+}
+
+// protectRecord refuses to replace the record of a job or of OncePer, whose schedule would stop.
+// Only the holder can write, so one read is enough for all of its writes.
+func (c *call) protectRecord(ctx context.Context) error {
+	if runs.IsKeeper(ctx) {
+		return nil
+	}
+	c.guard.mu.Lock()
+	var found writes
+	if c.writes != nil {
+		found = *c.writes
+	}
+	c.guard.mu.Unlock()
+	if !found.loaded {
+		saved, err := c.guard.read(ctx, c.name, Lease{Request: Request{Name: c.name}})
+		if err != nil {
+			return err
+		}
+		found.record = c.noteValue(saved.Value)
+	}
+	if found.record {
+		return invalid("a job or OncePer has its record beside %q; save under another name, or free this one with job.Forget", c.name)
+	}
+	return nil
+}
+
+// noteValue keeps and returns whether the value that c's holder has read is a record of runs.
+func (c *call) noteValue(value string) (record bool) {
+	record = runs.IsRecord(value)
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	if c.writes == nil {
+		c.writes = &writes{}
+	}
+	c.writes.loaded, c.writes.record = true, record
+	return record
 }
 
 // save writes under c's lease, and repeats the request with the same version until it is answered.
@@ -120,10 +171,12 @@ func (c *call) save(ctx context.Context, text string, keep time.Duration) error 
 	}
 }
 
-// writes is the state of a call that has saved a value. Guard.mu protects it.
+// writes is the state of a call that has loaded or saved a value. Guard.mu protects it.
 type writes struct {
 	last        Version
 	unconfirmed int // While there are any, no other call may get the lease and with it the owner.
+
+	loaded, record bool // The value was read, and is the record of a job or of OncePer.
 }
 
 // beginWrite returns a version above both the given one and all that c has used.
