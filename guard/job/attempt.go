@@ -27,7 +27,7 @@ func (a *amendment) fits(stored record) bool {
 }
 
 // hold is everything that happens under the lock.
-func (r *replica) hold(ctx context.Context, manual bool) result {
+func (r *replica) hold(ctx context.Context, decide func(record, time.Time) (decision, error)) result {
 	overrun := time.NewTimer(r.about.MaxHold - min(r.about.MaxHold/4, 2*time.Second))
 	defer overrun.Stop()
 	if r.about.MaxHold == 0 {
@@ -41,16 +41,12 @@ func (r *replica) hold(ctx context.Context, manual bool) result {
 		return result{err: err}
 	}
 	r.unsaved = nil
-	now := r.clock.now()
-	var d decision
-	if manual {
-		d = takeOver(rec, now)
-		d.run.Due = now
-	} else {
-		d = r.decide(rec, now)
+	d, err := decide(rec, r.clock.now())
+	if err != nil {
+		return result{err: err}
 	}
 	if !d.run.Due.IsZero() {
-		return r.attempt(ctx, d, manual, overrun.C)
+		return r.attempt(ctx, d, overrun.C)
 	}
 	if d.changed {
 		err = r.commit(ctx, d.record, d.closed)
@@ -59,15 +55,18 @@ func (r *replica) hold(ctx context.Context, manual bool) result {
 }
 
 // attempt saves the start, calls the job's function and saves the outcome.
-func (r *replica) attempt(ctx context.Context, d decision, manual bool, overrun <-chan time.Time) result {
+func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.Time) result {
 	run := runs.Run{
 		State: runs.Running, Token: fence.For(ctx, r.about.Name), Holder: r.about.Label, Began: r.clock.now(),
-		Due: d.run.Due, Attempt: d.run.Attempts + 1, Manual: manual,
+		Due: d.run.Due, Attempt: d.run.Attempts + 1, Manual: d.manual, Offset: offsetOf(d.run.Due, r.calendar.zone),
+	}
+	if d.repeat {
+		run.FirstDue = run.Due
 	}
 	begun := r.begun(d.record, d.run, run)
 	if err := cmp.Or(begun.save(ctx, r.name), context.Cause(ctx)); err != nil {
 		// The start may be stored although the function was not called, so take it back.
-		if manual || r.window > 0 { // Unlike Run, these callers have to return.
+		if d.manual || r.window > 0 { // Unlike Run, these callers have to return.
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, patience)
 			defer cancel()
@@ -84,6 +83,7 @@ func (r *replica) attempt(ctx context.Context, d decision, manual bool, overrun 
 	ended := r.ended(begun, d.run, o, r.clock.now())
 	if unsaved := r.persist(ctx, ended, nil); unsaved != nil {
 		r.unsaved = &amendment{run.Token, ended, ended.Runs[:1]}
+		r.remember(ended) // If the store has lost the record, this replica alone knows the outcome.
 		unsaved = fmt.Errorf("job: the outcome of %q is not recorded: %w", r.name, unsaved)
 		if o.err != nil && !overran(ctx) { // No other replica can report this error and its stack.
 			guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobBlocked, Err: errors.Join(unsaved, o.err)})
@@ -201,8 +201,13 @@ func (r *replica) committed(ctx context.Context, rec record, closed []runs.Run) 
 
 func (r *replica) report(ctx context.Context, run runs.Run, err error) {
 	kind := guard.JobKind(run.State)
-	if run.State == runs.Running {
+	switch {
+	case run.State == runs.Running:
 		kind = guard.JobBegan
+	case run.State == runs.Unknown && run.Missed > 0:
+		kind = guard.JobMissed
+	case run.State == runs.Unknown:
+		kind = guard.JobDied
 	}
 	if err == nil && run.Error != "" {
 		err = errors.New(run.Error)

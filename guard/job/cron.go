@@ -20,7 +20,18 @@ const cronExample = `"30 2 * * mon-fri"`
 // A time of day is due when the clock of zone first reaches it. So 02:30 is due once on the night
 // that has it twice, and at 03:00 on the night that skips it. A schedule for every hour follows
 // real time: it is due in both of the repeated hours.
+//
+// The cron of Linux combines the day fields differently in a few lines, such as "0 3 */2 * 1". Those
+// keep the meaning above, and Cron logs a warning with both readings to slog.Default.
 func Cron(expr string, zone *time.Location) (Schedule, error) {
+	s, err := parseCron(expr, zone)
+	if c, ok := s.(crontab); ok {
+		c.warnOfDialect()
+	}
+	return s, err
+}
+
+func parseCron(expr string, zone *time.Location) (Schedule, error) {
 	fields := strings.Fields(strings.ToLower(expr))
 	text := strings.Join(fields, " ")
 	switch {

@@ -3,9 +3,12 @@ package job
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
+	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 // maxEarly is how long before a due time RunDue assumes that it was called for it.
@@ -19,9 +22,11 @@ const maxEarly = 10 * time.Second
 //
 // A new job runs its newest due time if that is less than a minute old, or within [CatchUp]. A caller
 // that is up to 10 s early by the store's clock, or on time by its own, waits for the due time.
-// RunDue also waits for a manual run, for a renewal that shows another runner to be alive, for the
-// pauses after its own failed or interrupted attempts, and for 30 s for an unreachable store. It
+// RunDue also waits for a manual run, for a renewal that shows another runner to be alive, for a
+// retry that is pending before the next due time, and for 30 s for an unreachable store. It
 // repeats an interrupted run before a newer one, so it may call fn twice.
+//
+// Nothing is due after a run that has failed for good. To get an error then, pass [RequireSuccess].
 func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) (ran bool, err error) {
 	defer func() {
 		if ran || err != nil {
@@ -38,7 +43,41 @@ func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.C
 	if r.from, r.window = r.intended(), time.Minute; r.catchUp > 0 {
 		r.window = min(r.catchUp, keepRecord) + 1 // A run may be exactly that late.
 	}
-	return r.runUntil(ctx, r.from)
+	target := r.from
+	if ran, err = r.runUntil(ctx, target); err != nil || !r.requireSuccess {
+		return ran, err
+	}
+	rec, err := r.load(ctx)
+	if err != nil {
+		return ran, err
+	}
+	return ran, r.verdict(rec, r.calendar.previous(target))
+}
+
+// ErrNotSucceeded reports under [RequireSuccess] that the newest due time has not succeeded, and that
+// no further attempt is pending.
+var ErrNotSucceeded = errors.New("job: the newest due time has not succeeded")
+
+// verdict returns the error of RequireSuccess for the newest due time, which may be zero.
+func (r *replica) verdict(rec record, due time.Time) error {
+	entry := rec.entryOf(due)
+	if entry == nil || entry.State == runs.Replaced { // It came before this schedule was deployed.
+		entry = rec.standIn(r.calendar, due)
+	} else if rec.succeeded(due) {
+		return nil
+	}
+	at := r.local(due).Format(time.RFC3339Nano)
+	switch {
+	case rec.paused() || due.IsZero():
+		return nil
+	case entry == nil:
+		return fmt.Errorf("%w: %q has no run for %s; a new job runs only if it is less than a minute late, or within its catch-up", ErrNotSucceeded, r.name, at)
+	case entry.State == runs.Succeeded || entry.State == runs.Paused || entry.Missed == 0 && rec.succeeded(entry.Due):
+		return nil
+	case entry.Error == "":
+		return fmt.Errorf("%w: %q due at %s is %s", ErrNotSucceeded, r.name, at, entry.State)
+	}
+	return fmt.Errorf("%w: %q due at %s is %s: %s", ErrNotSucceeded, r.name, at, entry.State, entry.Error)
 }
 
 // intended returns the store's time of the call, or the due time that the caller is a little early for.
@@ -58,7 +97,7 @@ func (r *replica) intended() time.Time {
 // runUntil looks until the due times up to target are dealt with.
 func (r *replica) runUntil(ctx context.Context, target time.Time) (ran bool, runErr error) {
 	pause := max(0, target.Sub(r.clock.now()))
-	var expiry time.Time
+	var watched lease
 	for progress, poll := time.Now().Add(pause), time.Duration(0); ; {
 		if err := r.sleep(ctx, pause); err != nil {
 			return ran, joined(runErr, err)
@@ -74,7 +113,7 @@ func (r *replica) runUntil(ctx context.Context, target time.Time) (ran bool, run
 		switch {
 		case res.err == nil:
 			var done bool
-			if pause, done = r.remaining(res.record, target, ran); done {
+			if pause, done = r.remaining(res.record, target); done {
 				return ran, runErr
 			}
 			progress, r.idle = time.Now().Add(max(0, pause)), false
@@ -85,7 +124,7 @@ func (r *replica) runUntil(ctx context.Context, target time.Time) (ran bool, run
 			return ran, joined(runErr, res.err)
 		case res.ran:
 			return true, runErr
-		case held && res.record.running() && !res.record.Last().Manual && r.alive(res, &expiry):
+		case held && res.record.running() && !res.record.Last().Manual && !r.requireSuccess && r.alive(res, &watched):
 			return ran, runErr
 		case held && res.record.running():
 			progress = time.Now()
@@ -97,24 +136,27 @@ func (r *replica) runUntil(ctx context.Context, target time.Time) (ran bool, run
 	}
 }
 
-// alive reports whether the other replica's run has just begun, or its lease was renewed since this
-// call first saw that it would end at expiry. A killed runner's lease also lasts for a while.
-func (r *replica) alive(res result, expiry *time.Time) bool {
-	if r.unsaved.fits(res.record) { // The start is this call's own, and so is the lease that is left.
+// lease is another replica's lease as it was first seen.
+type lease struct {
+	token  fence.Token
+	expiry time.Time
+}
+
+// alive reports whether the lease of the run in progress was renewed since this call first saw it.
+// Nothing less is a sign of life, because a killed runner's lease also lasts for a while.
+func (r *replica) alive(res result, watched *lease) bool {
+	held, ok := errors.AsType[*guard.HeldError](res.err)
+	if !ok || held.RetryIn <= 0 || held.Token != res.record.Last().Token || r.unsaved.fits(res.record) {
 		return false
 	}
-	held, ok := errors.AsType[*guard.HeldError](res.err)
-	if !ok || r.clock.now().Sub(res.record.Last().Began).Abs() < 2*time.Second {
-		return true
+	if watched.expiry.IsZero() || watched.token != held.Token {
+		*watched = lease{held.Token, time.Now().Add(held.RetryIn + 2*time.Second)} // etcd rounds to seconds.
 	}
-	if expiry.IsZero() {
-		*expiry = time.Now().Add(held.RetryIn + 2*time.Second) // etcd rounds to seconds, and removes leases late.
-	}
-	return r.clock.local.Add(held.RetryIn).After(*expiry)
+	return r.clock.local.Add(held.RetryIn).After(watched.expiry)
 }
 
 // remaining says whether RunDue is done after a complete look, or else how long it has to pause.
-func (r *replica) remaining(rec record, target time.Time, ran bool) (pause time.Duration, done bool) {
+func (r *replica) remaining(rec record, target time.Time) (pause time.Duration, done bool) {
 	own, now := rec.cursor(r.calendar.id), r.clock.now()
 	if own == nil {
 		return 0, false
@@ -123,7 +165,8 @@ func (r *replica) remaining(rec record, target time.Time, ran bool) (pause time.
 	if reached(next, target) {
 		return next.Sub(now), false
 	}
-	return retryAt.Sub(now), !ran || retryAt.IsZero() || reached(next, retryAt)
+	// An operator may pause the job meanwhile, or make the retry needless.
+	return min(retryAt.Sub(now), idleCheck), rec.paused() || retryAt.IsZero() || reached(next, retryAt)
 }
 
 // amend takes the lock again to save an outcome that the lease did not last for. Whatever the name's

@@ -16,6 +16,8 @@ type options struct {
 	retry      retry.Policy
 	catchUp    time.Duration // 0 for no limit
 	limit      int           // of interruptions; 0 for the default
+
+	requireSuccess bool
 }
 
 // AtMostOnce never begins a due time twice. An interrupted run is recorded as dead and stays
@@ -63,6 +65,14 @@ func CatchUp(d time.Duration) Option {
 		o.catchUp = d
 		return nil
 	}
+}
+
+// RequireSuccess makes [RunDue] return nil only if the newest due time has succeeded, on any replica,
+// or the job was paused over it. It is for schedulers that take nil for success, such as a Kubernetes
+// CronJob. RunDue then also waits for another replica's run to end. If it has no other error, it
+// returns [ErrNotSucceeded]. [Run] refuses this option.
+func RequireSuccess() Option {
+	return func(o *options) error { o.requireSuccess = true; return nil }
 }
 
 func (o *options) apply(opts []Option) error {

@@ -27,8 +27,10 @@ type outcome struct {
 func (p policy) begun(r record, open runs.Open, run runs.Run) record {
 	r = r.clone()
 	r.Add(run)
-	if !run.Manual {
-		r.Job.Open = p.repeat(open, run)
+	if pending := &r.Job.Open; !run.Manual {
+		*pending = p.repeat(open, run)
+	} else if run.Scheduled() && run.Due.Equal(pending.Due) {
+		pending.Attempts, pending.Stops = run.Attempt, pending.Stops+run.Attempt-pending.Attempts
 	}
 	return r
 }
@@ -77,6 +79,8 @@ func (p policy) ended(r record, open runs.Open, o outcome, now time.Time) record
 		r.Job.LastSuccess = now
 	}
 	switch {
+	case o.verdict == guard.Succeeded && run.Scheduled() && run.Due.Equal(r.Job.Open.Due):
+		r.Job.Open = runs.Open{}
 	case run.Manual, interrupted && (o.stopped || !o.intact): // begun and stopping have decided.
 	case interrupted && !r.Job.Open.Due.IsZero():
 		// Without a pause all attempts could be used up within milliseconds.

@@ -1,86 +1,80 @@
 package job
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-const (
-	maxCounted   = 10_000        // missed due times, a week of a job of every minute
-	maxCursors   = 8             // schedules side by side
-	retireAfter  = time.Minute   // A schedule whose due time nobody takes for this long has no replica left.
-	retirePolled = 2 * time.Hour // The callers of RunDue may look only now and then.
-)
+// The decisions of this package keep three invariants.
+//
+//  1. Each due time of a schedule that was in use is begun, or has an entry that says why it was
+//     not: missed, replaced, paused or unknown. A cursor moves and leaves only in settle, which
+//     writes those entries. handover.go says what is due to the schedules of other deploys.
+//  2. After a lost record a replica writes back only what it has seen; see recall.go. The record
+//     says up to which time it may be incomplete, and AtMostOnce begins nothing up to that time.
+//  3. A job is healthy only if every schedule in use is being served. Status and a new deploy ask
+//     the same function, record.owed, whether a due time of another schedule is still waiting.
+
+const maxCounted = 10_000 // due times in one entry, a week of a job of every minute
 
 // policy is what one replica brings to a decision.
 type policy struct {
 	options
 	calendar calendar
 
-	from   time.Time     // If the record lacks the schedule, due times after this one count.
+	from   time.Time     // If the schedule is new to the job, due times after this one count.
 	window time.Duration // So does the newest one that is less than this before from.
-	joined bool          // This replica has seen its schedule in the record.
+	joined bool          // This replica has seen its schedule as the current one.
+	known  memory
 }
 
 // decision is what the holder of the lock has to do.
 type decision struct {
 	record  record
+	now     time.Time
 	changed bool       // The record has to be saved.
-	closed  []runs.Run // dead and missed runs that this decision has recorded
+	closed  []runs.Run // the bad news that this decision has recorded
 	run     runs.Open  // the attempt to begin, if Due is set
 	wake    time.Time  // when to decide again if the record stays as it is; zero for never
+
+	manual, repeat bool // The attempt is of RunNow or Repeat, and of Repeat.
 }
 
 // decide is a pure function. It assumes that nobody else holds the lock.
 func (p policy) decide(r record, now time.Time) decision {
 	d := takeOver(r, now)
-	job := d.record.Job
+	p.recall(&d)
+	job, active := d.record.Job, !d.record.paused()
 	if p.atMostOnce && job.Open.Attempts > 0 {
 		job.Open, d.changed = runs.Open{}, true
 	}
-	if due := job.Open.Due; job.Open.Attempts == 0 && !due.IsZero() && p.tooLate(due, now) { // Its start was taken back.
-		d.miss(runs.Run{Missed: 1, FirstDue: due, Due: due}, now)
-		job.Open = runs.Open{}
+	if open := job.Open; active && open.Attempts == 0 && !open.Due.IsZero() && !p.mayBegin(&d, open.Due) { // Its start was taken back.
+		job.Open, d.changed = runs.Open{}, true
+		d.leaveOut(calendar{schedule: single(open.Due), zone: p.calendar.zone}, open.Due.Add(-1), open.Due, runs.Missed)
 	}
-	// The schedule of the replica that started last is the current one, also after a rollback.
-	if i := slices.IndexFunc(job.Cursors, func(c runs.Cursor) bool { return c.ID == p.calendar.id }); i > 0 && !p.joined {
-		job.Cursors[0], job.Cursors[i], d.changed = job.Cursors[i], job.Cursors[0], true
-	}
-	if !job.Open.Due.IsZero() && job.Open.At.IsZero() || job.Open.Repeat && reached(job.Open.At, now) {
+	if active && (!job.Open.Due.IsZero() && job.Open.At.IsZero() || job.Open.Repeat && reached(job.Open.At, now)) {
 		d.run = job.Open // An interrupted run comes before newer ones.
 		return d
 	}
-	if d.record.cursor(p.calendar.id) == nil {
-		p.join(&d, now)
+	inherited := p.join(&d)
+	p.serve(&d, r)
+	p.inherit(&d, inherited)
+	p.retireOthers(&d)
+	d.wake = earliest(d.wake, p.calendar.next(d.record.cursor(p.calendar.id).After))
+	if active && d.run.Due.IsZero() {
+		if d.wake = earliest(d.wake, job.Open.At); reached(job.Open.At, now) {
+			d.run = job.Open
+		}
 	}
-	own := d.record.cursor(p.calendar.id)
-	if d.run.Due.IsZero() {
-		p.advance(&d, own, p.calendar, now, now)
-	}
-	if d.run.Due.IsZero() && reached(job.Open.At, now) {
-		d.run = job.Open
-	}
-	d.wake = earliest(p.calendar.next(own.After), job.Open.At)
-	p.retireOthers(&d, now)
 	return d
-}
-
-func (o *options) tooLate(due, now time.Time) bool { return o.catchUp > 0 && now.Sub(due) > o.catchUp }
-
-// miss records an entry of missed due times, unless it is empty.
-func (d *decision) miss(entry runs.Run, now time.Time) {
-	if entry.Missed > 0 {
-		entry.State, entry.Began, entry.Ended = runs.Missed, now, now
-		d.record.Add(entry)
-		d.changed, d.closed = true, append(d.closed, entry)
-	}
 }
 
 // takeOver records the end of an attempt whose holder has left without an outcome.
 func takeOver(r record, now time.Time) decision {
-	d := decision{record: r.clone()}
+	d := decision{record: r.clone(), now: now}
 	if r.running() {
 		last := &d.record.Runs[0]
 		*last = abandoned(*last)
@@ -101,86 +95,115 @@ func abandoned(run runs.Run) runs.Run {
 	return run
 }
 
-// join adds the schedule. A new deploy also settles what was due before it under the previous one.
-func (p policy) join(d *decision, now time.Time) {
-	job, from, window := d.record.Job, p.from, p.window
-	if len(job.Cursors) > 0 {
-		window = min(window, time.Minute)
+// serve settles the due times of this replica's own schedule. stored is the record as it was read.
+func (p policy) serve(d *decision, stored record) {
+	job, own := d.record.Job, *d.record.cursor(p.calendar.id)
+	s := step{id: own.ID, calendar: p.calendar, after: own.After, until: d.now, older: runs.Missed}
+	if p.lost(stored) && !p.known.after.IsZero() {
+		s.after = p.known.after
 	}
-	// A caller of RunDue is first seen at a due time of its own, which takes the place of the newest old one.
-	if recent := p.calendar.newest(from.Add(-window), from); !p.joined && !recent.IsZero() {
-		if from = recent.Add(-1); reached(d.record.current().Next, from) {
-			old := job.Cursors[0]
-			c := restore(old)
-			d.miss(countMissed(d.record, c, old.After, c.newest(old.After, p.from).Add(-1)), now)
-		}
-	} else if !p.joined && reached(d.record.current().Next, from) {
-		p.advance(d, &job.Cursors[0], restore(job.Cursors[0]), from, now)
-	}
-	own := runs.Cursor{ID: p.calendar.id, Text: p.calendar.text, After: from, Next: p.calendar.next(from), Polled: p.window > 0}
-	job.Cursors = slices.Insert(job.Cursors[:min(len(job.Cursors), maxCursors-1)], 0, own)
-	d.changed = true
-}
-
-// advance moves a cursor past the due times up to until. The newest is run, and the others are missed.
-func (p policy) advance(d *decision, cursor *runs.Cursor, c calendar, until, now time.Time) {
-	first := c.next(cursor.After)
-	if !reached(first, until) {
-		if !p.joined && !first.Equal(cursor.Next) { // The rules of the zone have changed.
-			cursor.Next, d.changed = first, true
-		}
+	p.settle(d, s)
+	if !d.record.cursor(own.ID).After.After(own.After) {
 		return
 	}
-	newest := c.newest(cursor.After, until)
-	missedUntil := newest
-	if !d.record.covers(newest) && !p.tooLate(newest, now) {
-		d.run, missedUntil = runs.Open{Due: newest, Began: now}, newest.Add(-1)
-	}
-	d.miss(countMissed(d.record, c, cursor.After, missedUntil), now)
-	// The due time stays open until its start is recorded. It replaces the retry of an older one.
-	if open := &d.record.Job.Open; !d.run.Due.IsZero() || newest.After(open.Due) {
-		*open = d.run
-	}
-	cursor.After, cursor.Next, d.changed = newest, c.next(newest), true
+	// A schedule that takes a due time has proved to be in use, whichever was deployed last.
+	d.promote(own.ID)
+	job.Cursors[0].Polled = p.window > 0
+	d.endRetry(job.Cursors[0].After)
 }
 
-// countMissed returns an entry for the due times in (after, until] that the record does not cover.
-func countMissed(r record, c calendar, after, until time.Time) runs.Run {
+// endRetry drops the retry of a failed run if due is a newer due time.
+func (d *decision) endRetry(due time.Time) {
+	if open := &d.record.Job.Open; !open.At.IsZero() && !open.Repeat && due.After(open.Due) {
+		*open = runs.Open{}
+	}
+}
+
+// step says what becomes of the due times of one schedule in (after, until].
+type step struct {
+	id           string
+	calendar     calendar
+	after, until time.Time
+	newest       runs.State // If it is empty, the newest one is begun, or else missed.
+	older        runs.State
+	leave        bool // The cursor leaves the record afterwards.
+}
+
+// settle is the only function that moves or removes a cursor. Each due time that it passes is
+// already covered, is begun by this decision, or gets an entry.
+func (p policy) settle(d *decision, s step) {
+	job, cursor := d.record.Job, d.record.cursor(s.id)
+	if d.record.paused() {
+		s.newest, s.older = runs.Paused, runs.Paused
+	}
+	newest := s.calendar.newest(s.after, s.until)
+	if !newest.IsZero() {
+		last, split := cmp.Or(s.newest, runs.Missed), newest.Add(-1)
+		switch {
+		case s.newest == "" && d.run.Due.IsZero() && newest.After(cursor.After) && !d.record.covers(newest) && p.mayBegin(d, newest):
+			// The due time stays open until its start is recorded. It replaces the retry of an older one.
+			d.run = runs.Open{Due: newest, Began: d.now}
+			job.Open = d.run
+		case last == s.older:
+			split = newest
+		}
+		d.leaveOut(s.calendar, s.after, split, s.older)
+		d.leaveOut(s.calendar, split, newest, last)
+	}
+	after := latest(cursor.After, latest(s.after, newest))
+	// A starting replica also corrects Next, since the rules of the zone may have changed.
+	if next := s.calendar.next(after); after.After(cursor.After) || s.id == p.calendar.id && !p.joined && !next.Equal(cursor.Next) {
+		cursor.After, cursor.Next, d.changed = after, next, true
+	}
+	if s.leave {
+		job.Cursors, d.changed = slices.DeleteFunc(job.Cursors, func(c runs.Cursor) bool { return c.ID == s.id }), true
+	}
+}
+
+// mayBegin reports whether the options allow a first attempt of due.
+func (p policy) mayBegin(d *decision, due time.Time) bool {
+	tooLate := p.catchUp > 0 && d.now.Sub(due) > p.catchUp
+	return !tooLate && (!p.atMostOnce || due.After(d.record.Job.Since))
+}
+
+// leaveOut records the due times in (after, until] that the record does not cover. Those that may
+// have begun under a lost record are unknown rather than missed.
+func (d *decision) leaveOut(c calendar, after, until time.Time, state runs.State) {
+	if since := d.record.Job.Since; state == runs.Missed && after.Before(since) {
+		d.leaveOut(c, after, earliest(until, since), runs.Unknown)
+		after = since
+	}
 	var entry runs.Run
-	due := c.next(latest(after, r.Job.Horizon))
+	due := c.next(latest(after, d.record.Job.Horizon))
 	for i := 0; i < maxCounted && reached(due, until); i, due = i+1, c.next(due) {
-		if !r.covers(due) {
+		if !d.record.covers(due) {
 			entry.FirstDue, entry.Due = earliest(entry.FirstDue, due), due
 			entry.Missed++
 		}
 	}
-	if entry.Missed > 0 && reached(due, until) {
+	if entry.Missed == 0 {
+		return
+	}
+	if reached(due, until) {
 		entry.Due, entry.AtLeast = c.newest(entry.Due, until), true
 	}
-	return entry
+	entry.State, entry.Offset = state, offsetOf(entry.Due, c.zone)
+	d.add(entry)
 }
 
-// retireOthers drops the schedules of past deploys. If one still has a replica, that joins again
-// from where it was.
-func (p policy) retireOthers(d *decision, now time.Time) {
-	job := d.record.Job
-	job.Cursors = slices.DeleteFunc(job.Cursors, func(c runs.Cursor) bool {
-		if c.ID == p.calendar.id || c.Next.IsZero() && p.joined {
-			return false
-		}
-		at := c.Next.Add(retireAfter)
-		if c.Polled {
-			at = c.Next.Add(retirePolled)
-		}
-		if at.After(now) {
-			// Looking at the due time too lets this replica repeat the run if its process dies.
-			if watch := c.Next.Add(time.Second); watch.After(now) {
-				at = watch
-			}
-			d.wake = earliest(d.wake, at)
-			return false
-		}
-		d.changed = true
-		return true
-	})
+// add records an entry for due times that were left out.
+func (d *decision) add(entry runs.Run) {
+	entry.Began, entry.Ended, d.changed = d.now, d.now, true
+	if last := d.record.Last(); entry.State == runs.Paused && last.State == runs.Paused { // A pause must not flush the history.
+		entry.FirstDue, entry.Due = earliest(entry.FirstDue, last.FirstDue), latest(entry.Due, last.Due)
+		entry.Missed, entry.AtLeast = entry.Missed+last.Missed, entry.AtLeast || last.AtLeast
+		d.record.Runs[0] = entry
+		return
+	}
+	if entry.State == runs.Unknown {
+		entry.Error = lostRecord
+	}
+	if d.record.Add(entry); !entry.Excused() {
+		d.closed = append(d.closed, entry)
+	}
 }

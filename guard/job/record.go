@@ -14,21 +14,26 @@ import (
 const keepRecord = 10 * 365 * 24 * time.Hour
 
 // record is a job's saved value. Its Job is never nil.
-type record struct{ runs.Record }
+type record struct {
+	runs.Record
+
+	blank bool // Package job has not written it: the name has no value, or the record of OncePer.
+}
 
 func parse(name, value string) (record, error) {
 	stored, ok := runs.Parse(value)
 	if !ok {
 		return record{}, invalid("%q has a saved value that is no job record; give the job a name of its own", name)
 	}
-	if stored.Job == nil {
+	blank := stored.Job == nil
+	if blank {
 		stored.Job = &runs.Job{}
 		// The last run of OncePer stands for the due times up to its start.
 		if i := slices.IndexFunc(stored.Runs, runs.Run.Begun); i >= 0 {
 			stored.Job.Horizon = stored.Runs[i].Began.Add(min(maxEarly, stored.Runs[i].CoolDown/4))
 		}
 	}
-	return record{stored}, nil
+	return record{stored, blank}, nil
 }
 
 func (r record) save(ctx context.Context, n guard.Name) error {
@@ -36,7 +41,7 @@ func (r record) save(ctx context.Context, n guard.Name) error {
 	if err != nil {
 		return err
 	}
-	return guard.Save(ctx, n, keepRecord, text)
+	return guard.Save(runs.AsKeeper(ctx), n, keepRecord, text)
 }
 
 func (r record) clone() record {
@@ -52,12 +57,10 @@ func (r record) running() bool {
 	return state == runs.Running || state == runs.Claimed
 }
 
-// covers reports whether a due time was begun or recorded as missed, under any schedule.
-func (r record) covers(due time.Time) bool {
-	return !due.After(r.Job.Horizon) || slices.ContainsFunc(r.Runs, func(run runs.Run) bool {
-		return !run.Manual && !due.After(run.Due) && !due.Before(cmp.Or(run.FirstDue, run.Due))
-	})
-}
+func (r record) paused() bool { return !r.Job.Pause.At.IsZero() }
+
+// ofOncePer reports whether OncePer has run the job, and no schedule has taken over yet.
+func (r record) ofOncePer() bool { return len(r.Job.Cursors) == 0 && !r.Job.Horizon.IsZero() }
 
 func (r record) cursor(id string) *runs.Cursor {
 	for i := range r.Job.Cursors {
@@ -68,7 +71,7 @@ func (r record) cursor(id string) *runs.Cursor {
 	return nil
 }
 
-// current returns the cursor of the newest schedule, or the zero Cursor.
+// current returns the cursor of the schedule that was deployed or served last, or the zero Cursor.
 func (r record) current() runs.Cursor {
 	if len(r.Job.Cursors) == 0 {
 		return runs.Cursor{}
@@ -76,12 +79,20 @@ func (r record) current() runs.Cursor {
 	return r.Job.Cursors[0]
 }
 
-// next returns the first due time that nobody has begun, or zero.
-func (r record) next() time.Time {
-	if open := r.Job.Open; open.Attempts == 0 { // Its start may have been taken back.
-		return earliest(r.current().Next, open.Due)
+// next returns the first due time that is waiting, or else the coming one of the current schedule.
+// It is zero if there is none, and during a pause.
+func (r record) next(now time.Time) time.Time {
+	if r.paused() {
+		return time.Time{}
 	}
-	return r.current().Next
+	next := r.current().Next
+	if open := r.Job.Open; open.Attempts == 0 { // Its start may have been taken back.
+		next = earliest(next, open.Due)
+	}
+	for _, c := range r.Job.Cursors {
+		next = earliest(next, r.owed(c, now))
+	}
+	return next
 }
 
 // maxSkew is how far clocks may differ before that is reported.

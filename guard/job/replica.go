@@ -20,7 +20,7 @@ const (
 	patience = 30 * time.Second // for an unreachable store, as in package guard
 )
 
-// replica is one call of Run, RunDue or RunNow. One goroutine at a time uses it.
+// replica is one call of Run, RunDue or a verb for operators. One goroutine at a time uses it.
 type replica struct {
 	policy
 	caller  context.Context // as it was passed to that call
@@ -41,17 +41,28 @@ type replica struct {
 	wake    time.Time
 }
 
-func newReplica(ctx context.Context, n guard.Name, fn func(context.Context, time.Time) error) (*replica, error) {
+// newOperator returns a replica that only changes the record.
+func newOperator(ctx context.Context, n guard.Name) (*replica, error) {
 	about, err := n.Describe()
+	switch {
+	case err != nil:
+		return nil, err
+	case about.Places > 0:
+		return nil, invalid("%q lets several holders in; use a Guard without AtMost or Shared", n)
+	}
+	return &replica{caller: ctx, standby: ctx, name: n, about: about, since: time.Now()}, nil
+}
+
+func newReplica(ctx context.Context, n guard.Name, fn func(context.Context, time.Time) error) (*replica, error) {
+	r, err := newOperator(ctx, n)
 	switch {
 	case err != nil:
 		return nil, err
 	case fn == nil:
 		return nil, invalid("the function of %q is nil", n)
-	case about.Places > 0:
-		return nil, invalid("%q lets several holders in; use a Guard without AtMost or Shared", n)
 	}
-	return &replica{caller: ctx, standby: ctx, name: n, about: about, fn: fn, since: time.Now()}, nil
+	r.fn = fn
+	return r, nil
 }
 
 func newScheduled(ctx context.Context, n guard.Name, s Schedule, fn func(context.Context, time.Time) error, opts []Option) (*replica, error) {
@@ -87,17 +98,17 @@ func (r *replica) load(ctx context.Context) (record, error) {
 
 // saw takes note of a record that is in the store.
 func (r *replica) saw(ctx context.Context, rec record) {
-	if own := rec.cursor(r.calendar.id); own != nil {
-		r.from, r.joined = own.After, true
-	}
+	r.remember(rec)
+	r.joined = r.joined || rec.current().ID == r.calendar.id
 	r.reportChecked(ctx, rec)
 }
 
 func (r *replica) reportChecked(ctx context.Context, rec record) {
-	if r.calendar.schedule == nil && !rec.next().IsZero() {
-		return // RunNow does not look again, so its observers would soon see the job as overdue.
+	next := rec.next(r.clock.now())
+	if r.calendar.schedule == nil && !next.IsZero() {
+		return // An operator does not look again, so its observers would soon see the job as overdue.
 	}
-	guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobChecked, Next: rec.next(), LastSuccess: rec.Job.LastSuccess})
+	guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobChecked, Next: next, LastSuccess: rec.Job.LastSuccess})
 }
 
 // result is what came of one look.
@@ -122,7 +133,8 @@ func (r *replica) look(ctx context.Context) result {
 		return result{err: err}
 	}
 	now := r.clock.now()
-	if wasIdle && saved.Version == r.version && r.from.Sub(now) <= maxSkew {
+	ahead := latest(r.from, r.known.after).Sub(now) > maxSkew
+	if wasIdle && saved.Version == r.version && !ahead {
 		if r.idle = !reached(r.wake, now); r.idle {
 			return result{}
 		}
@@ -135,17 +147,24 @@ func (r *replica) look(ctx context.Context) result {
 	if err != nil {
 		return result{err: err}
 	}
-	if r.from.Sub(now) > maxSkew { // A forgotten record from the future must not come back.
-		r.from = now
+	if ahead { // A forgotten record from the future must not come back.
+		r.from, r.known = now, memory{}
 	}
+	r.known.deleted = saved.Value == "" && saved.Version != guard.Version{}
 	d := r.decide(rec, now)
 	if r.wake = d.wake; d.changed || !d.run.Due.IsZero() {
-		if r.joined {
-			r.saw(ctx, rec)
-		} else {
-			r.reportChecked(ctx, rec)
+		if !rec.blank && !r.lost(rec) {
+			r.remember(rec)
 		}
-		return r.lock(ctx, rec)
+		r.reportChecked(ctx, rec)
+		res := r.lock(ctx, rec)
+		// The cool-down of OncePer holds nothing up before the first due time.
+		if held, ok := errors.AsType[*guard.HeldError](res.err); ok && held.Rests && rec.ofOncePer() && d.run.Due.IsZero() && d.closed == nil {
+			r.reportChecked(ctx, d.record)
+			r.idle, r.version, r.wake = true, saved.Version, earliest(d.wake, now.Add(max(held.RetryIn, minPoll)))
+			return result{record: d.record}
+		}
+		return res
 	}
 	r.saw(ctx, rec)
 	if until := rec.future(now); !until.IsZero() {
@@ -173,7 +192,7 @@ func (r *replica) lock(ctx context.Context, seen record) result {
 	res, entered := result{record: seen}, false
 	err := guard.Do(ctx, n, func(ctx context.Context) error {
 		entered = true
-		res = r.hold(ctx, false)
+		res = r.hold(ctx, func(rec record, now time.Time) (decision, error) { return r.decide(rec, now), nil })
 		return res.runErr
 	})
 	if r.slow = !entered && errors.Is(err, guard.ErrUnavailable); !entered {

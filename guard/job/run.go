@@ -27,6 +27,9 @@ func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Cont
 	if err != nil {
 		return err
 	}
+	if r.requireSuccess {
+		return invalid("RequireSuccess is for RunDue, since Run does not return after a run; watch job.Status instead")
+	}
 	defer guard.ReportJob(ctx, n, guard.JobEvent{Kind: guard.JobStopped})
 	w := &watcher{replica: r}
 	var release func()
@@ -109,30 +112,6 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 		return earliest(d.wake, now.Add(settle+backlog())).Sub(now), nil
 	}
 	return 0, nil
-}
-
-// RunNow calls fn under the job's lock, with the present time in UTC as due, and returns its error.
-// Like [guard.Do], it waits for a run in progress, and reports a lost lock even if fn has succeeded.
-// The run is recorded as manual and is never repeated. It replaces no scheduled run: one that comes
-// due meanwhile begins afterwards.
-func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due time.Time) error) (err error) {
-	defer func() { guard.ReportEnd(ctx, n, err) }()
-	r, err := newReplica(ctx, n, fn)
-	if err != nil {
-		return err
-	}
-	var res result
-	err = guard.Do(ctx, n, func(ctx context.Context) error {
-		res = r.hold(ctx, true)
-		return joined(res.runErr, res.err)
-	})
-	if !res.ran || res.err == nil || !r.amend(ctx) {
-		return err
-	}
-	if lost, ok := errors.AsType[*guard.LostError](err); ok && !errors.Is(res.runErr, guard.ErrLost) {
-		return joined(res.runErr, lost)
-	}
-	return res.runErr
 }
 
 // joined is errors.Join that returns a single error as it is.

@@ -306,6 +306,8 @@ func TestRecordAndOtherValuesDoNotOverwriteEachOther(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, []job.Info{f.status()}, jobs)
 
+		require.ErrorIs(t, guard.Do(ctx, n, save), guard.ErrInvalid)
+		require.NoError(t, job.Forget(ctx, n))
 		require.NoError(t, guard.Do(ctx, n, save))
 		require.ErrorIs(t, job.Run(ctx, n, hourly, succeed), guard.ErrInvalid)
 		require.ErrorIs(t, job.Forget(ctx, n), guard.ErrInvalid)

@@ -85,11 +85,12 @@ func newCalendar(s Schedule) (calendar, error) {
 	return c, nil
 }
 
-// restore returns the schedule of another deploy. Of a custom one only the next due time is known.
+// restore returns the schedule of another deploy. Of a custom one only the next due time is known,
+// and the result has no id.
 func restore(stored runs.Cursor) calendar {
 	expr, name, _ := strings.Cut(strings.TrimSuffix(stored.Text, ")"), " (")
 	zone, _ := time.LoadLocation(name) // Each step refuses the nil that a failed one returns.
-	s, _ := Cron(expr, zone)
+	s, _ := parseCron(expr, zone)
 	if c, err := newCalendar(s); err == nil && c.id == stored.ID {
 		return c
 	}
@@ -121,6 +122,26 @@ func (c calendar) newest(after, until time.Time) (due time.Time) {
 		}
 	}
 	return due
+}
+
+// has reports whether t is a due time.
+func (c calendar) has(t time.Time) bool { return c.next(t.Add(-1)).Equal(t) }
+
+// previous returns the last due time up to t, or zero if there was none for ten years.
+func (c calendar) previous(t time.Time) time.Time { return c.newest(t.Add(-keepRecord), t) }
+
+// gap returns the time from the due time before due, or ten years if there is none.
+func (c calendar) gap(due time.Time) time.Duration {
+	return min(due.Sub(c.previous(due.Add(-1))), keepRecord)
+}
+
+// nearest returns the due time that is closest to t, the later one of two, or zero.
+func (c calendar) nearest(t time.Time) time.Time {
+	before, after := c.previous(t), c.next(t)
+	if before.IsZero() || !after.IsZero() && after.Sub(t) <= t.Sub(before) {
+		return after
+	}
+	return before
 }
 
 // reached reports whether there is a time t, and it is not after now.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
@@ -17,13 +18,17 @@ const overdueAfter = 2 * time.Minute
 // State describes an attempt or a job.
 type State string
 
-// An attempt has one of the first five states. A job has that of its last attempt, or one of the others.
+// An entry of the history has one of the first eight states. A job has that of [Info.Last], or is
+// paused, or has one of the other three.
 const (
 	Running   State = "running"
 	Succeeded State = "succeeded"
 	Failed    State = "failed" // The function returned an error, panicked or reached MaxHold.
 	Dead      State = "dead"   // It was interrupted, see guard.Classify, or its process died.
 	Missed    State = "missed"
+	Replaced  State = "replaced" // Their schedule is no longer in use, and a run of another stands for them.
+	Paused    State = "paused"   // See Pause.
+	Unknown   State = "unknown"  // The store has lost the record that said whether they have run, or how.
 
 	Scheduled State = "scheduled" // The first due time is still to come.
 	Overdue   State = "overdue"   // A due time has waited for more than 2 minutes.
@@ -31,26 +36,47 @@ const (
 )
 
 // Healthy reports whether the state needs nobody's attention.
-func (s State) Healthy() bool { return s == Running || s == Succeeded || s == Scheduled }
+func (s State) Healthy() bool { return s == Running || s == Succeeded || s == Scheduled || s.excused() }
+
+func (s State) excused() bool { return s == Replaced || s == Paused }
 
 // Info is what the store knows about a job. Times are in UTC, and zero if there is none.
 type Info struct {
 	Name        string    `json:"name"`
 	State       State     `json:"state"`                 // empty if the name has no record
-	Schedule    string    `json:"schedule"`              // the newest one; empty if the job has only run by hand
+	Schedule    string    `json:"schedule"`              // the one deployed or served last; empty if the job has only run by hand
 	Next        time.Time `json:"next,omitzero"`         // the first due time that nobody has taken
 	RetryAt     time.Time `json:"retry_at,omitzero"`     // from when a failed or interrupted run is repeated
 	LastSuccess time.Time `json:"last_success,omitzero"` // when that run ended
 	Runs        []Attempt `json:"runs"`                  // the last 20, the newest first
 	Time        time.Time `json:"time"`                  // the store's, when this was read
+
+	// While a job is paused these are set, and Next and RetryAt are not.
+	PausedBy string    `json:"paused_by,omitempty"` // the guard.Label of the caller of Pause
+	PausedAt time.Time `json:"paused_at,omitzero"`
 }
 
-// Attempt is one call of a job's function, or a series of missed due times.
+// Last returns the entry that says how the job is doing, or the zero Attempt. It is the newest one,
+// apart from due times that were replaced or paused, and finished repeats of older due times.
+func (i Info) Last() Attempt {
+	for _, a := range i.Runs {
+		outdated := a.Repeat && a.State != Running && slices.ContainsFunc(i.Runs, func(b Attempt) bool {
+			return !b.Manual && !b.State.excused() && b.Due.After(a.Due)
+		})
+		if !a.State.excused() && !outdated {
+			return a
+		}
+	}
+	return Attempt{}
+}
+
+// Attempt is one call of a job's function, or a series of due times that were left out.
 type Attempt struct {
 	State  State       `json:"state"`
 	Due    time.Time   `json:"due,omitzero"`
 	Number int         `json:"attempt,omitempty"` // from 1 for each due time
-	Manual bool        `json:"manual,omitempty"`  // by RunNow
+	Manual bool        `json:"manual,omitempty"`  // by RunNow or Repeat
+	Repeat bool        `json:"repeat,omitempty"`  // by Repeat
 	Holder string      `json:"holder,omitempty"`  // the runner's guard.Label
 	Token  fence.Token `json:"token,omitempty"`
 	Began  time.Time   `json:"began"`
@@ -59,7 +85,8 @@ type Attempt struct {
 
 	Stopped bool `json:"stopped,omitempty"` // An orderly stop has interrupted it, see MaxInterruptions.
 
-	// Missed counts the due times from FirstDue to Due. Counting stops at 10,000, and AtLeast is then set.
+	// Missed counts the due times from FirstDue to Due that were left out, for the reason in State.
+	// Counting stops at 10,000, and AtLeast is then set.
 	Missed   int       `json:"missed,omitempty"`
 	FirstDue time.Time `json:"first_due,omitzero"`
 	AtLeast  bool      `json:"missed_at_least,omitempty"`
@@ -94,7 +121,7 @@ func Forget(ctx context.Context, n guard.Name) error {
 		if _, err := parse(n.String(), saved.Value); err != nil {
 			return err
 		}
-		if err := guard.Delete(ctx, n); err != nil {
+		if err := guard.Delete(runs.AsKeeper(ctx), n); err != nil {
 			return err
 		}
 		guard.ReportJob(ctx, n, guard.JobEvent{Kind: guard.JobStopped})
@@ -140,7 +167,7 @@ func (s source) info(saved guard.Saved) (Info, error) {
 
 func summarize(name string, r record, now time.Time) Info {
 	info := Info{
-		Name: name, Schedule: r.current().Text, Next: r.next(), RetryAt: r.Job.Open.At,
+		Name: name, Schedule: r.current().Text, Next: r.next(now), RetryAt: r.Job.Open.At, PausedBy: r.Job.Pause.By, PausedAt: r.Job.Pause.At,
 		LastSuccess: r.Job.LastSuccess, Runs: make([]Attempt, 0, len(r.Runs)), Time: now,
 	}
 	if open := r.Job.Open; open.Attempts > 0 && open.At.IsZero() && !r.running() { // The first replica that looks repeats it.
@@ -148,22 +175,35 @@ func summarize(name string, r record, now time.Time) Info {
 	}
 	for _, run := range r.Runs {
 		if run.Begun() {
-			info.Runs = append(info.Runs, Attempt{
-				State: State(run.State), Due: run.Due, Number: run.Attempt, Manual: run.Manual, Holder: run.Holder, Token: run.Token,
-				Began: run.Began, Ended: run.Ended, Error: run.Error, Missed: run.Missed, FirstDue: run.FirstDue, AtLeast: run.AtLeast,
-				Stopped: run.Stopped && run.State == runs.Dead,
-			})
+			info.Runs = append(info.Runs, attemptOf(run))
 		}
 	}
-	switch {
+	if r.paused() {
+		info.RetryAt = time.Time{}
+	}
+	switch last := info.Last(); {
 	case !r.future(now).IsZero():
 		info.State = Future
+	case r.paused():
+		info.State = Paused
 	case reached(info.Next, now.Add(-overdueAfter-1)):
 		info.State = Overdue
-	case len(info.Runs) > 0:
-		info.State = info.Runs[0].State
+	case last.State != "":
+		info.State = last.State
 	case r.Format != 0:
 		info.State = Scheduled
 	}
 	return info
+}
+
+func attemptOf(run runs.Run) Attempt {
+	a := Attempt{
+		State: State(run.State), Due: run.Due, Number: run.Attempt, Manual: run.Manual, Holder: run.Holder, Token: run.Token,
+		Began: run.Began, Ended: run.Ended, Error: run.Error, Missed: run.Missed, FirstDue: run.FirstDue, AtLeast: run.AtLeast,
+		Stopped: run.Stopped && run.State == runs.Dead,
+	}
+	if run.Manual {
+		a.Repeat, a.FirstDue = run.Scheduled(), time.Time{}
+	}
+	return a
 }

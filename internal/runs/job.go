@@ -4,12 +4,25 @@ import "time"
 
 // Job is what package job stores beside the runs. A record of OncePer has none.
 type Job struct {
-	Cursors     []Cursor  `json:"schedules,omitempty"` // the current one first
+	Cursors     []Cursor  `json:"schedules,omitempty"` // The first was deployed or served last.
 	Open        Open      `json:"open,omitzero"`
 	LastSuccess time.Time `json:"last_success,omitzero"`
 
 	// Horizon is the newest due time that has dropped out of the history. Nothing up to it is run.
 	Horizon time.Time `json:"horizon,omitzero"`
+
+	// Since is when this record began. Due times up to it may have begun under one that was lost.
+	Since     time.Time `json:"since,omitzero"`
+	Forgotten bool      `json:"forgotten,omitempty"` // That one was deleted on purpose.
+
+	Pause   Pause     `json:"pause,omitzero"`
+	Resumed time.Time `json:"resumed,omitzero"` // It keeps a replica from writing back a pause that is over.
+}
+
+// Pause says who has paused a job, and when.
+type Pause struct {
+	By string    `json:"by"`
+	At time.Time `json:"at"`
 }
 
 // Cursor is the progress of one schedule. A job has several during a deploy that changes it.
@@ -19,7 +32,7 @@ type Cursor struct {
 	After time.Time `json:"after"`         // Due times up to this one are dealt with.
 	Next  time.Time `json:"next,omitzero"` // the first one that is not, for readers who lack the schedule
 
-	Polled bool `json:"polled,omitempty"` // RunDue added it, so it may be in use although nobody takes its due times promptly.
+	Polled bool `json:"polled,omitempty"` // RunDue serves it, so it may be in use although nobody takes its due times promptly.
 }
 
 // Open is the due time that is attempted again at At, unless an attempt is still in progress.
@@ -30,6 +43,6 @@ type Open struct {
 	Attempts int       `json:"attempts"`
 	Failures int       `json:"failures,omitempty"` // The other attempts were interrupted.
 
-	Stops  int  `json:"stops,omitempty"`  // Of those, the orderly stops that do not count against the limit.
+	Stops  int  `json:"stops,omitempty"`  // Of those, the orderly stops and manual repeats, which count against no limit.
 	Repeat bool `json:"repeat,omitempty"` // At ends the pause after an interruption, and is no retry of a failure.
 }

@@ -11,7 +11,7 @@ import (
 // clock is the store's time at which the value was read, or zero if the store has no clock.
 func Latest(value string, clock time.Time) *Run {
 	record, _ := Parse(value)
-	run := record.Last()
+	run := record.Outcome()
 	if run.State == "" {
 		return nil
 	}

@@ -3,6 +3,7 @@
 package runs
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
 	"time"
@@ -27,6 +28,10 @@ const (
 	Failed    State = "failed"
 	Dead      State = "dead"   // The run was interrupted, or its holder stopped reporting.
 	Missed    State = "missed" // The entry stands for due times that were left out.
+
+	Replaced State = "replaced" // They were left out because another schedule has taken over.
+	Paused   State = "paused"   // They were left out because the job was paused.
+	Unknown  State = "unknown"  // What became of them, or of one attempt, was in a record that was lost.
 )
 
 // StateOf returns the state that a guard.Verdict is stored as.
@@ -56,13 +61,16 @@ type Run struct {
 	Error    string        `json:"error,omitempty"`
 
 	// The other fields are those of package job, whose holders send no heartbeat.
-	Due      time.Time `json:"due,omitzero"`
-	Attempt  int       `json:"attempt,omitempty"`
-	Manual   bool      `json:"manual,omitempty"`
-	Overran  bool      `json:"overran,omitempty"`         // MaxHold is about to end the lease.
-	Stopped  bool      `json:"stopped,omitempty"`         // An orderly stop has interrupted it, or is about to.
-	Missed   int       `json:"missed,omitempty"`          // how many due times from FirstDue to Due
-	AtLeast  bool      `json:"missed_at_least,omitempty"` // There were too many to count.
+	Due     time.Time `json:"due,omitzero"`
+	Attempt int       `json:"attempt,omitempty"`
+	Manual  bool      `json:"manual,omitempty"`
+	Overran bool      `json:"overran,omitempty"`         // MaxHold is about to end the lease.
+	Stopped bool      `json:"stopped,omitempty"`         // An orderly stop has interrupted it, or is about to.
+	Missed  int       `json:"missed,omitempty"`          // how many due times from FirstDue to Due
+	AtLeast bool      `json:"missed_at_least,omitempty"` // There were too many to count.
+	Offset  string    `json:"offset,omitempty"`          // of Due in the schedule's zone, such as "+01:00"
+
+	// A manual run has FirstDue if it repeats a due time. Release 721cc7e would drop a field of its own.
 	FirstDue time.Time `json:"first_due,omitzero"`
 }
 
@@ -80,6 +88,16 @@ func (r Record) Last() Run {
 		return Run{}
 	}
 	return r.Runs[0]
+}
+
+// Outcome returns the newest entry that is not excused, or the zero Run.
+func (r Record) Outcome() Run {
+	for _, run := range r.Runs {
+		if !run.Excused() {
+			return run
+		}
+	}
+	return Run{}
 }
 
 // With returns the JSON of r with run as its newest entry.
@@ -114,6 +132,18 @@ func Shorten(text string) string {
 
 // Begun reports whether it is certain that the job's function was called.
 func (r Run) Begun() bool { return r.State != "" && r.State != Claimed }
+
+// Excused reports whether the entry stands for due times that were left out on purpose.
+func (r Run) Excused() bool { return r.State == Replaced || r.State == Paused }
+
+// Scheduled reports whether Due is a due time of a schedule, which it is not for OncePer and RunNow.
+func (r Run) Scheduled() bool { return !r.Due.IsZero() && (!r.Manual || !r.FirstDue.IsZero()) }
+
+// First returns the first due time that the entry stands for.
+func (r Run) First() time.Time { return cmp.Or(r.FirstDue, r.Due) }
+
+// Spans reports whether t is between the entry's first and last due time, inclusively.
+func (r Run) Spans(t time.Time) bool { return !t.After(r.Due) && !t.Before(r.First()) }
 
 // Vanished reports whether the holder stopped reporting, as opposed to recording an interruption.
 func (r Run) Vanished() bool { return r.State == Dead && r.Ended.IsZero() }

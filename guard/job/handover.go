@@ -1,0 +1,145 @@
+package job
+
+import (
+	"slices"
+	"time"
+
+	"github.com/holdfast-go/holdfast/internal/runs"
+)
+
+// This file says how a schedule enters a record, and what its replicas owe to the other schedules.
+// No replica announces its departure, so a schedule counts as in use until nobody takes one of its due times.
+
+const (
+	maxCursors   = 8             // schedules side by side
+	retireAfter  = time.Minute   // A schedule whose due time nobody takes for this long has no replica left.
+	retirePolled = 2 * time.Hour // The callers of RunDue may look only now and then.
+)
+
+// join makes sure that the record has this replica's schedule. A starting replica whose schedule is
+// not the current one is a deploy or a rollback. It gets the schedules that have due times waiting.
+func (p policy) join(d *decision) (inherited []runs.Cursor) {
+	job, id := d.record.Job, p.calendar.id
+	deploy := !p.joined && d.record.current().ID != id
+	for _, c := range job.Cursors {
+		if deploy && c.ID != id && !d.record.owed(c, d.now).IsZero() {
+			inherited = append(inherited, c)
+		}
+	}
+	if d.record.cursor(id) != nil {
+		if deploy {
+			d.promote(id)
+		}
+		return inherited
+	}
+	after, moved := p.start(d.record), d.record.ofOncePer()
+	first := p.calendar.next(after)
+	own := runs.Cursor{ID: id, Text: p.calendar.text, After: after, Next: first, Polled: p.window > 0}
+	job.Cursors, d.changed = slices.Insert(job.Cursors, 0, own), true
+	// OncePer allows a tenth of a period for schedules and clocks that are not exact.
+	if moved && reached(first, d.now) && first.Sub(after) < p.calendar.gap(first)/10 {
+		p.settle(d, step{id: id, calendar: p.calendar, after: after, until: first, newest: runs.Replaced, older: runs.Replaced})
+	}
+	return inherited
+}
+
+// start returns the time after which the due times of a schedule count that the record lacks.
+func (p policy) start(r record) time.Time {
+	switch {
+	case !p.known.after.IsZero():
+		return p.known.after
+	case r.ofOncePer():
+		return r.Job.Horizon
+	}
+	// A caller of RunDue is first seen at or after a due time of its own. If it is late, the
+	// previous schedule may have done that work.
+	recent := p.calendar.newest(p.from.Add(-p.window), p.from)
+	if recent.IsZero() || p.from.Sub(recent) >= time.Minute && r.standIn(p.calendar, recent) != nil {
+		return p.from
+	}
+	return recent.Add(-1)
+}
+
+// promote makes a schedule the current one.
+func (d *decision) promote(id string) {
+	cursors := d.record.Job.Cursors
+	if i := slices.IndexFunc(cursors, func(c runs.Cursor) bool { return c.ID == id }); i > 0 {
+		cursors[0], cursors[i], d.changed = cursors[i], cursors[0], true
+	}
+}
+
+// inherit settles what was due under other schedules before this deploy, as their replicas would
+// have after downtime. Only a run that this schedule begins for about the same time replaces one.
+func (p policy) inherit(d *decision, cursors []runs.Cursor) {
+	for _, c := range cursors {
+		s := step{id: c.ID, calendar: restore(c), after: c.After, until: earliest(p.from, d.now), older: runs.Missed}
+		if newest := s.calendar.newest(s.after, s.until); !d.run.Due.IsZero() && p.calendar.nearest(newest).Equal(d.run.Due) {
+			s.newest = runs.Replaced
+		}
+		p.settle(d, s)
+	}
+}
+
+// retireOthers settles the schedules whose due times nobody takes. If one still has a replica, that
+// joins again from where it was.
+func (p policy) retireOthers(d *decision) {
+	for i, c := range slices.Clone(d.record.Job.Cursors) {
+		crowded := i >= maxCursors
+		if c.ID == p.calendar.id || c.Next.IsZero() && p.joined && !crowded {
+			continue
+		}
+		gone := crowded || !retireAt(c).After(d.now) || d.record.fading(c.Next)
+		// Looking just after the due time lets this replica repeat the run if its process dies.
+		for _, at := range []time.Time{c.Next.Add(time.Second), c.Next.Add(retireAfter), retireAt(c)} {
+			if !gone && at.After(d.now) {
+				d.wake = earliest(d.wake, at)
+			}
+		}
+		if !gone && c.Next.Add(retireAfter).After(d.now) {
+			continue
+		}
+		s := step{id: c.ID, calendar: restore(c), after: c.After, older: runs.Missed}
+		if s.until = d.record.pending(s.calendar, c.After, d.now); !s.until.IsZero() && !d.record.replaces(p.calendar, c.After, s.until) {
+			p.settle(d, s)
+		}
+		if gone {
+			s.until, s.newest, s.older, s.leave = d.now, runs.Replaced, runs.Replaced, true
+			p.settle(d, s)
+		}
+	}
+}
+
+func retireAt(c runs.Cursor) time.Time {
+	if c.Polled {
+		return c.Next.Add(retirePolled)
+	}
+	return c.Next.Add(retireAfter)
+}
+
+// replaces reports whether a run of schedule c stands for the due time of another one, which is
+// settled up to after. That is the run of c's nearest due time. If c was deployed too late for it,
+// the other schedule has to have served the job at least as close to it. Otherwise the change would
+// cost a run, as when 02:30 becomes 02:00 at 02:15.
+func (r record) replaces(c calendar, after, due time.Time) bool {
+	nearest := c.nearest(due)
+	return !nearest.IsZero() && (nearest.After(due) || r.covers(nearest) || nearest.Sub(after) <= due.Sub(nearest))
+}
+
+// owed returns the first due time of a cursor that has come and is still waiting, or zero. One that
+// the current schedule replaces is not waiting, unless that schedule's replicas should have recorded
+// so by now. Then nobody serves either of them.
+func (r record) owed(c runs.Cursor, now time.Time) time.Time {
+	current := r.current()
+	switch {
+	case !reached(c.Next, now):
+		return time.Time{}
+	case c.ID == current.ID:
+		return c.Next
+	}
+	due := r.pending(restore(c), c.After, now)
+	unattended := !current.Polled && !r.running() && now.Sub(latest(retireAt(c), r.Last().Ended)) > overdueAfter-retireAfter
+	if due.IsZero() || unattended || !r.replaces(restore(current), c.After, due) {
+		return due
+	}
+	return time.Time{}
+}

@@ -1,0 +1,64 @@
+package job
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/holdfast-go/holdfast/internal/runs"
+)
+
+// This file has the questions about a due time that the entries of a record answer.
+
+// covers reports whether a due time was begun, is about to be, or was left out, under any schedule.
+// One that was replaced is not covered, since a replica that was only late should still run it.
+func (r record) covers(due time.Time) bool {
+	return !due.After(r.Job.Horizon) || due.Equal(r.Job.Open.Due) || slices.ContainsFunc(r.Runs, func(run runs.Run) bool {
+		return !run.Manual && run.State != runs.Replaced && run.Spans(due)
+	})
+}
+
+// pending returns the first due time of c in (after, until] that is not covered, or zero.
+func (r record) pending(c calendar, after, until time.Time) time.Time {
+	due := c.next(latest(after, r.Job.Horizon))
+	for i := 0; i < maxCounted && reached(due, until); i, due = i+1, c.next(due) {
+		if !r.covers(due) {
+			return due
+		}
+	}
+	return time.Time{}
+}
+
+// fading reports whether the horizon will soon pass a due time, after which it would count as covered.
+func (r record) fading(due time.Time) bool {
+	return !due.IsZero() && slices.ContainsFunc(r.Runs[min(len(r.Runs), fadeAt):], func(run runs.Run) bool {
+		return !run.Manual && !run.Due.Before(due)
+	})
+}
+
+// fadeAt is half of the history, which leaves room for the entries of several decisions.
+const fadeAt = 10
+
+// entryOf returns the newest entry for a due time, or nil.
+func (r record) entryOf(due time.Time) *runs.Run {
+	if i := slices.IndexFunc(r.Runs, func(run runs.Run) bool { return run.Scheduled() && run.Spans(due) }); i >= 0 {
+		return &r.Runs[i]
+	}
+	return nil
+}
+
+func (r record) succeeded(due time.Time) bool {
+	return slices.ContainsFunc(r.Runs, func(run runs.Run) bool {
+		return run.State == runs.Succeeded && run.Scheduled() && run.Due.Equal(due)
+	})
+}
+
+// standIn returns the newest entry of any schedule, or of OncePer, if it is closer to the due time
+// of c than to the one before. Otherwise it returns nil.
+func (r record) standIn(c calendar, due time.Time) *runs.Run {
+	i := slices.IndexFunc(r.Runs, func(run runs.Run) bool { return !run.Manual && run.State != runs.Replaced })
+	if i < 0 || due.Sub(cmp.Or(r.Runs[i].Due, r.Runs[i].Began)) > c.gap(due)/2 {
+		return nil
+	}
+	return &r.Runs[i]
+}

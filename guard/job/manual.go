@@ -1,0 +1,159 @@
+package job
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/runs"
+)
+
+// RunNow calls fn under the job's lock, with the present time in UTC as due, and returns its error.
+// Like [guard.Do], it waits for a run in progress, and reports a lost lock even if fn has succeeded.
+// The run is recorded as manual and is never repeated. It replaces no scheduled run: one that comes
+// due meanwhile begins afterwards. To make up a run that has failed, use [Repeat].
+func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due time.Time) error) error {
+	return runByHand(ctx, n, fn, func(_ *replica, d *decision) error {
+		if d.run.Due = d.now; d.record.blank && d.record.Format == 0 {
+			d.record.Job.Since = d.now
+		}
+		d.record.blank = false
+		return nil
+	})
+}
+
+// Repeat runs a due time again, or one that was left out. fn gets it in the zone of its schedule, as
+// under [Run], so an idempotency key stays the same. The zero time selects the newest due time in the
+// history that has failed, was interrupted, was missed or is unknown, and has not succeeded since.
+//
+// The run is recorded as the next attempt of that due time, and its success cancels a pending retry.
+// It uses up no automatic attempt and causes none. Repeat also runs a due time that has succeeded,
+// and does not ask whether the job's replicas use [AtMostOnce].
+//
+// It returns [guard.ErrInvalid] without calling fn if there is nothing to select, or if due is no
+// due time of the job or is still to be taken by a replica. Otherwise it returns as [RunNow] does.
+func Repeat(ctx context.Context, n guard.Name, due time.Time, fn func(ctx context.Context, due time.Time) error) error {
+	return runByHand(ctx, n, fn, func(r *replica, d *decision) error {
+		rec, due := d.record, due.UTC()
+		if rec.blank {
+			return errNoJob(n)
+		}
+		if due.IsZero() {
+			if due = rec.lastUnfinished(); due.IsZero() {
+				return invalid("every due time in the history of %q has succeeded or was left out on purpose; name the one to repeat", n)
+			}
+		} else if !rec.passed(due) {
+			return invalid("%s is no due time that %q has run or left out; its status lists them", due.Format(time.RFC3339Nano), n)
+		}
+		d.run, d.repeat, r.calendar.zone = runs.Open{Due: due, Attempts: rec.attempts(due)}, true, rec.zoneOf(due)
+		return nil
+	})
+}
+
+// runByHand makes the attempt that choose puts into the decision.
+func runByHand(ctx context.Context, n guard.Name, fn func(context.Context, time.Time) error, choose func(*replica, *decision) error) (err error) {
+	defer func() { guard.ReportEnd(ctx, n, err) }()
+	r, err := newReplica(ctx, n, fn)
+	if err != nil {
+		return err
+	}
+	var res result
+	err = guard.Do(ctx, n, func(ctx context.Context) error {
+		res = r.hold(ctx, func(rec record, now time.Time) (decision, error) {
+			d := takeOver(rec, now)
+			d.manual = true
+			err := choose(r, &d)
+			return d, err
+		})
+		return joined(res.runErr, res.err)
+	})
+	if !res.ran || res.err == nil || !r.amend(ctx) {
+		return err
+	}
+	if lost, ok := errors.AsType[*guard.LostError](err); ok && !errors.Is(res.runErr, guard.ErrLost) {
+		return joined(res.runErr, lost)
+	}
+	return res.runErr
+}
+
+// lastUnfinished returns the due time that Repeat selects by default, or zero.
+func (r record) lastUnfinished() (newest time.Time) {
+	for _, run := range r.Runs {
+		if !run.Scheduled() || run.Excused() || !run.Due.After(newest) {
+			continue
+		}
+		due, first := run.Due, run.First()
+		for c := r.calendarOf(due); due.After(first) && r.succeeded(due); {
+			due = latest(first, c.newest(first, due.Add(-1)))
+		}
+		if !r.succeeded(due) {
+			newest = latest(newest, due)
+		}
+	}
+	return newest
+}
+
+// passed reports whether t is a due time that replicas will not begin for the first time any more.
+func (r record) passed(t time.Time) bool {
+	if open := r.Job.Open; open.Attempts == 0 && open.Due.Equal(t) {
+		return false
+	}
+	if entry := r.entryOf(t); entry != nil && (entry.Due.Equal(t) || entry.First().Equal(t)) {
+		return true
+	}
+	return slices.ContainsFunc(r.Job.Cursors, func(c runs.Cursor) bool {
+		known := restore(c)
+		if known.id == "" { // Which times a custom schedule has inside an entry is up to the caller.
+			return r.entryOf(t) != nil
+		}
+		return known.has(t) && !t.After(c.After)
+	})
+}
+
+// attempts returns the highest number that an attempt of due has had.
+func (r record) attempts(due time.Time) (n int) {
+	if r.Job.Open.Due.Equal(due) {
+		n = r.Job.Open.Attempts
+	}
+	for _, run := range r.Runs {
+		if run.Scheduled() && run.Due.Equal(due) {
+			n = max(n, run.Attempt)
+		}
+	}
+	return n
+}
+
+// calendarOf returns a schedule of the record that has the due time. Failing that, it has no other.
+func (r record) calendarOf(due time.Time) calendar {
+	for _, c := range r.Job.Cursors {
+		if known := restore(c); known.id != "" && known.has(due) {
+			return known
+		}
+	}
+	return calendar{schedule: single(due)}
+}
+
+// zoneOf returns the zone in which replicas pass the due time on. The schedule may be gone or
+// custom, or have moved to another zone, and then the stored offset stands for it.
+func (r record) zoneOf(due time.Time) *time.Location {
+	zone, entry := r.calendarOf(due).zone, r.entryOf(due)
+	if entry == nil || entry.Offset == offsetOf(entry.Due, zone) {
+		return zone
+	}
+	if t, err := time.ParseInLocation(offsetLayout, entry.Offset, time.UTC); err == nil {
+		return t.Location()
+	}
+	return zone // Release 721cc7e stores no offset.
+}
+
+const offsetLayout = "Z07:00"
+
+// offsetOf returns the offset to store with a due time, which is empty for a nil zone.
+func offsetOf(due time.Time, zone *time.Location) string {
+	if zone == nil {
+		return ""
+	}
+	return due.In(zone).Format(offsetLayout)
+}

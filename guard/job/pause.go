@@ -1,0 +1,68 @@
+package job
+
+import (
+	"context"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/runs"
+)
+
+// Pause stops all replicas from running the job until [Resume]. It waits for a run in progress as
+// [guard.Do] does, so none is running when it returns nil. [Status] then shows [Paused], with the
+// time and the [guard.Label] of n. Pausing a paused job changes nothing, and a name without a job's
+// record is a [guard.ErrInvalid].
+//
+// Due times that nobody has begun are recorded as paused and are not made up. [RunNow] and [Repeat]
+// still work. A replica of release 721cc7e ignores a pause, and ends it at its next due time.
+func Pause(ctx context.Context, n guard.Name) error {
+	return edit(ctx, n, func(d *decision, label string) {
+		if !d.record.paused() {
+			d.record.Job.Pause = runs.Pause{By: runs.Shorten(label), At: d.now}
+		}
+	})
+}
+
+// Resume ends a [Pause], and has its conditions. The job goes on with its next due time. Within five
+// minutes a replica also repeats a run that was interrupted before the pause, and goes on with a
+// retry if no due time has come since. Resuming a job that is not paused is no error.
+func Resume(ctx context.Context, n guard.Name) error {
+	return edit(ctx, n, func(d *decision, _ string) {
+		job := d.record.Job
+		for _, c := range job.Cursors {
+			if !d.record.paused() || !reached(c.Next, d.now) {
+				continue
+			}
+			// No replica was there to record these due times, and the next one must not make them up.
+			if known := restore(c); known.id != "" {
+				policy{}.settle(d, step{id: c.ID, calendar: known, after: c.After, until: d.now})
+			} else {
+				d.add(runs.Run{State: runs.Paused, Missed: 1, AtLeast: true, FirstDue: c.Next, Due: d.now})
+			}
+			d.endRetry(d.record.Last().Due)
+		}
+		job.Pause, job.Resumed = runs.Pause{}, d.now
+	})
+}
+
+// edit changes the record of an existing job under its lock.
+func edit(ctx context.Context, n guard.Name, change func(d *decision, label string)) (err error) {
+	defer func() { guard.ReportEnd(ctx, n, err) }()
+	r, err := newOperator(ctx, n)
+	if err != nil {
+		return err
+	}
+	return guard.Do(ctx, n, func(ctx context.Context) error {
+		rec, err := r.load(ctx)
+		if err != nil {
+			return err
+		}
+		if rec.blank {
+			return errNoJob(n)
+		}
+		d := takeOver(rec, r.clock.now())
+		change(&d, r.about.Label)
+		return r.commit(ctx, d.record, d.closed)
+	})
+}
+
+func errNoJob(n guard.Name) error { return invalid("no job %q has a record in this store", n) }

@@ -1,0 +1,86 @@
+package job
+
+import (
+	"slices"
+	"time"
+
+	"github.com/holdfast-go/holdfast/internal/runs"
+)
+
+const lostRecord = "the store lost the job's record"
+
+// memory is what a replica keeps of the last record that it saw. It is zero before the first.
+type memory struct {
+	seen  bool
+	after time.Time // the position of its own schedule; zero if no record has had it
+	last  runs.Run
+	job   runs.Job // without cursors
+
+	deleted bool // The last read found no record, but the trace that Forget leaves.
+}
+
+// remember keeps the facts that recall may have to write back.
+func (p *policy) remember(r record) {
+	p.known.seen, p.known.last, p.known.job = true, r.Outcome(), *r.Job
+	p.known.job.Cursors = nil
+	if own := r.cursor(p.calendar.id); own != nil {
+		p.known.after = own.After
+	}
+}
+
+// lost reports whether r does not descend from the record that this replica saw last.
+func (p policy) lost(r record) bool {
+	// Release 721cc7e drops Since, so its absence says nothing.
+	renewed := !r.Job.Since.IsZero() && !r.Job.Since.Equal(p.known.job.Since)
+	return p.known.seen && (r.blank || renewed || p.setBack(r))
+}
+
+// setBack reports whether the store has returned to an older record, as after a failover.
+func (p policy) setBack(r record) bool {
+	own := r.cursor(p.calendar.id)
+	return own != nil && own.After.Before(p.known.after)
+}
+
+// recall starts a record, and completes one that was lost from this replica's memory.
+func (p policy) recall(d *decision) {
+	job, lost := d.record.Job, p.lost(d.record)
+	switch {
+	case d.record.blank && !lost && d.record.Format != 0: // OncePer has kept the history.
+	case d.record.blank && !lost && (!p.atMostOnce || p.window > 0):
+		// This replica cannot tell a new job from a lost record, and a new job has to run.
+		job.Since, job.Forgotten = p.from.Add(-p.window), p.known.deleted
+	case d.record.blank || p.setBack(d.record):
+		job.Since, job.Forgotten, d.changed = d.now, p.known.deleted, true
+	}
+	if d.record.blank = false; lost && !job.Forgotten {
+		p.known.writeBack(d)
+	}
+}
+
+// writeBack adds the facts that are newer than those in the record.
+func (m memory) writeBack(d *decision) {
+	job := d.record.Job
+	if m.job.LastSuccess.After(job.LastSuccess) {
+		job.LastSuccess, d.changed = m.job.LastSuccess, true
+	}
+	if latest(m.job.Pause.At, m.job.Resumed).After(latest(job.Pause.At, job.Resumed)) {
+		job.Pause, job.Resumed, d.changed = m.job.Pause, m.job.Resumed, true
+	}
+	last := m.last
+	if slices.ContainsFunc(d.record.Runs, func(run runs.Run) bool {
+		return run.Due.After(last.Due) && !run.Excused() || !run.Began.Before(last.Began) && (run.Attempt > 0 || last.Attempt == 0)
+	}) {
+		return
+	}
+	if last.State == runs.Running {
+		last.State, last.Ended, last.Error = runs.Unknown, d.now, lostRecord
+		d.closed = append(d.closed, last)
+	}
+	if last.Begun() {
+		d.record.Add(last)
+		d.changed = true
+	}
+	if job.Open.Due.IsZero() && !m.job.Open.Due.IsZero() {
+		job.Open, d.changed = m.job.Open, true
+	}
+}
