@@ -23,7 +23,7 @@ const (
 	JobSucceeded JobKind = "succeeded" // It returned nil.
 	JobFailed    JobKind = "failed"    // It returned an error, panicked or reached MaxHold; Err is set.
 	JobDied      JobKind = "dead"      // It was interrupted, see Classify, or its process died; Err is set.
-	JobMissed    JobKind = "missed"    // Due times were left out; Missed is set, and Due is the last one.
+	JobMissed    JobKind = "missed"    // Due times were left out, or may have been if Err is set; Missed is set, and Due is the last one.
 
 	JobChecked JobKind = "checked" // The record was read or written; Next and LastSuccess are set.
 	JobBlocked JobKind = "blocked" // This replica cannot tell what is due, or cannot run it; Err is set.
@@ -39,7 +39,7 @@ type JobEvent struct {
 	Missed  int
 	Err     error
 
-	Next        time.Time // the first due time that nobody has taken; zero if there is none
+	Next        time.Time // the first due time that nobody has taken; zero if there is none, or the job is paused
 	LastSuccess time.Time // when the last successful run ended, on any replica; zero if none has
 }
 

@@ -35,7 +35,7 @@ func (s *snapshot) takeAway(l *seen, why string) []advice {
 
 // forget is the command that deletes a job's record, in the states where that helps.
 func (s *snapshot) forget(e *jobEntry) []advice {
-	running := len(e.Runs) > 0 && e.Runs[0].State == job.Running
+	running := e.Last().State == job.Running
 	if running || e.State != job.Overdue && e.State != job.Future {
 		return nil
 	}

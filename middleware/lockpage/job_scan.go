@@ -114,7 +114,7 @@ func (p *Page) listJobs(ctx context.Context) (entries []jobEntry, err error) {
 	for _, info := range infos {
 		info.Time = storeTime
 		e := p.jobEntry(info)
-		e.Runs = slices.Clone(e.Runs[:min(len(e.Runs), 1)])
+		e.Runs = []job.Attempt{e.Last()}
 		entries = append(entries, e)
 	}
 	slices.SortFunc(entries, func(a, b jobEntry) int {
@@ -136,6 +136,9 @@ func urgency(s job.State) int {
 func (p *Page) jobEntry(info job.Info) jobEntry {
 	e := jobEntry{Info: info, stored: info.Name, ahead: time.Until(info.Time)}
 	e.Name = p.shown(info.Name, "job")
+	if p.hide && e.PausedBy != "" { // An operator's label may contain the name too.
+		e.PausedBy = "an operator"
+	}
 	for i, run := range e.Runs {
 		e.marks = append(e.marks, markOf(run.State))
 		if p.hide { // The text may contain the name.

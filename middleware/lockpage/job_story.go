@@ -14,8 +14,8 @@ func tellJob(e *jobEntry, now time.Time) story {
 		success.Is, success.More = e.relative(e.LastSuccess, now), clock(e.LastSuccess, now)
 	}
 	last := fact{What: "Last run", Is: r.Last}
-	if len(e.Runs) > 0 {
-		last.Is, last.More = visible(string(e.Runs[0].State)), r.Last
+	if state := e.Last().State; state != "" {
+		last.Is, last.More = visible(string(state)), r.Last
 	}
 	says, lead := e.problem()
 	return story{
@@ -24,12 +24,9 @@ func tellJob(e *jobEntry, now time.Time) story {
 	}
 }
 
-// problem returns the rest of the headline and its explanation, or nothing for a healthy job.
+// problem returns the rest of the headline and its explanation, or nothing for a job that runs well.
 func (e *jobEntry) problem() (says string, lead []word) {
-	var last job.Attempt
-	if len(e.Runs) > 0 {
-		last = e.Runs[0]
-	}
+	last := e.Last()
 	holder, cause := visible(last.Holder), say(".")
 	if last.Error != "" {
 		cause = say(": *", visible(last.Error))
@@ -48,7 +45,11 @@ func (e *jobEntry) problem() (says string, lead []word) {
 		return " is overdue", say("No replica has started the job. If it is retired, remove it with job.Forget.")
 	case job.Future:
 		return " has a record from the future", say("A clock that was ahead has used up due times. Correct it, then use job.Forget.")
-	case job.Running, job.Succeeded, job.Scheduled:
+	case job.Unknown:
+		return " may have missed a run", say("The store lost the job’s record. Check whether the work was done, and use job.Repeat if not.")
+	case job.Paused:
+		return " is paused", say("The job was paused by *. It goes on after job.Resume or holdfast jobs --resume.", visible(e.PausedBy))
+	case job.Running, job.Succeeded, job.Scheduled, job.Replaced:
 	}
 	return "", nil
 }

@@ -19,6 +19,9 @@ var markShapes = [...]stripPath{
 	{job.Failed, "m1 1h8v18h-8z"},
 	{job.Dead, "m1 1h8v18h-8zm2 2v14h4v-14z"},
 	{job.Missed, "m1 16h8v3h-8z"},
+	{job.Unknown, "m1 1h8v3h-8zm0 15h8v3h-8z"},
+	{job.Paused, "m1 10h3v9h-3zm5 0h3v9h-3z"},
+	{job.Replaced, "m3 15h4v4h-4z"},
 }
 
 // markOf returns an index beyond markShapes for a state of a later release, which leaves a gap.

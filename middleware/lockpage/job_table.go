@@ -95,18 +95,22 @@ func (e *jobEntry) row(now time.Time) jobRow {
 		State: visible(string(e.State)), Bad: !e.State.Healthy(), Last: "no run yet", Strip: drawStrip(e.marks),
 	}
 	switch {
+	case !e.PausedAt.IsZero():
+		r.Next = "paused " + e.relative(e.PausedAt, now) + " by " + visible(e.PausedBy)
 	case e.State != job.Overdue && !e.RetryAt.IsZero() && (e.Next.IsZero() || e.RetryAt.Before(e.Next)):
 		r.Next = "retry " + e.relative(e.RetryAt, now)
 	case !e.Next.IsZero():
 		r.Next = "due " + e.relative(e.Next, now)
 	}
-	if len(e.Runs) == 0 {
+	last := e.Last()
+	if last.State == "" {
 		return r
 	}
-	last := e.Runs[0]
 	r.Last, r.Error = e.relative(last.Began, now)+" on "+visible(last.Holder), visible(last.Error)
 	if last.State == job.Missed {
 		r.Last = "left out " + missedTimes(last)
+	} else if last.Missed > 0 {
+		r.Last = "no record of " + missedTimes(last)
 	} else if took := runDuration(last); took != "" {
 		r.Last += ", took " + took
 	}
@@ -126,7 +130,7 @@ func (e *jobEntry) relative(t, now time.Time) string {
 
 // runDuration is empty unless the run has ended by itself. A death is recorded some time later.
 func runDuration(run job.Attempt) string {
-	if run.Ended.IsZero() || run.State == job.Dead || run.State == job.Missed {
+	if run.Ended.IsZero() || run.State == job.Dead || run.State == job.Unknown || run.Missed > 0 {
 		return ""
 	}
 	return brief(run.Ended.Sub(run.Began))
@@ -152,8 +156,10 @@ func (e *jobEntry) history(now time.Time) (rows []runRow) {
 			Began: clock(run.Began, now) + " on " + visible(run.Holder), Took: runDuration(run), Error: visible(run.Error),
 		}
 		switch {
-		case run.State == job.Missed:
+		case run.Missed > 0:
 			r.Note, r.Began = missedTimes(run), ""
+		case run.Repeat:
+			r.Note = fmt.Sprint("attempt ", run.Number, ", manual")
 		case run.Manual:
 			r.Note = "manual"
 		case run.Number > 1:

@@ -45,9 +45,9 @@ func (c *command) loadRun(ctx context.Context, l lock) (*lastRun, *job.Info) {
 	if run == nil || run.Precedes(h.Token) {
 		return nil, info
 	}
-	if info != nil && len(info.Runs) > 0 {
+	if info != nil && info.Last().State != "" {
 		// The record alone cannot tell that the runner has died.
-		a := info.Runs[0]
+		a := info.Last()
 		run = &runs.Run{State: runs.State(a.State), Holder: a.Holder, Began: a.Began, Ended: a.Ended, Error: a.Error}
 	}
 	last := &lastRun{State: run.State, Holder: run.Holder, Began: run.Began, Error: run.Error, now: cmp.Or(saved.Time, time.Now())}
@@ -84,7 +84,7 @@ func (r *lastRun) summary() string {
 	if r == nil {
 		return ""
 	}
-	if r.State == runs.Missed {
+	if r.State == runs.Missed || r.State == runs.Unknown && r.Holder == "" {
 		return string(r.State)
 	}
 	return plain(string(r.State) + " on " + cmp.Or(r.Holder, "an unknown host"))

@@ -23,11 +23,10 @@ func (c *command) writeJobs(jobs []job.Info) error {
 	}
 	rows := [][]string{{"JOB", "STATE", "LAST RUN", "WHERE", "TOOK", "OUTCOME", "NEXT RUN", "SCHEDULE"}}
 	for _, info := range jobs {
-		var last job.Attempt
-		if len(info.Runs) > 0 {
-			last = info.Runs[0]
+		last, next := info.Last(), stamp(info.Next)
+		if !info.PausedAt.IsZero() {
+			next = "paused " + pausedBy(info)
 		}
-		next := stamp(info.Next)
 		if !info.RetryAt.IsZero() && (info.Next.IsZero() || info.RetryAt.Before(info.Next)) {
 			next = stamp(info.RetryAt) + " (retry)"
 		}
@@ -47,6 +46,9 @@ func (c *command) showJob(info job.Info) error {
 		}
 	}
 	c.field("job", plain(string(info.State)))
+	if !info.PausedAt.IsZero() {
+		c.field("paused", plain(pausedBy(info)))
+	}
 	c.field("due", plain(info.Schedule))
 	timeField("next", info.Next)
 	timeField("retry", info.RetryAt)
@@ -57,7 +59,9 @@ func (c *command) showJob(info job.Info) error {
 	rows := [][]string{{"DUE", "ATTEMPT", "BEGAN", "WHERE", "TOOK", "OUTCOME"}}
 	for _, a := range info.Runs {
 		number := ""
-		if a.Manual {
+		if a.Repeat {
+			number = strconv.Itoa(a.Number) + ", manual"
+		} else if a.Manual {
 			number = "manual"
 		} else if a.Number > 0 {
 			number = strconv.Itoa(a.Number)
@@ -80,21 +84,23 @@ func (c *command) columns(indent string, rows [][]string) error {
 	return w.Flush()
 }
 
+func pausedBy(info job.Info) string { return "by " + info.PausedBy + " since " + stamp(info.PausedAt) }
+
 func outcome(a job.Attempt) string {
 	switch {
 	case a.AtLeast:
-		return fmt.Sprintf("missed at least %d runs since %s", a.Missed, stamp(a.FirstDue))
+		return fmt.Sprintf("%s at least %d runs since %s", a.State, a.Missed, stamp(a.FirstDue))
 	case a.Missed > 1:
-		return fmt.Sprintf("missed %d runs since %s", a.Missed, stamp(a.FirstDue))
+		return fmt.Sprintf("%s %d runs since %s", a.State, a.Missed, stamp(a.FirstDue))
 	case a.Error != "":
 		return string(a.State) + ": " + a.Error
 	}
 	return string(a.State)
 }
 
-// began is zero for missed runs, whose entry has the time at which they were noticed.
+// began is zero for due times that were left out, whose entry has the time at which they were noticed.
 func began(a job.Attempt) time.Time {
-	if a.State == job.Missed {
+	if a.Missed > 0 {
 		return time.Time{}
 	}
 	return a.Began
@@ -105,7 +111,7 @@ func took(a job.Attempt, now time.Time) string {
 	switch {
 	case a.State == job.Running:
 		return long(max(0, now.Sub(a.Began))) + " so far"
-	case a.State == job.Dead, a.State == job.Missed, a.Ended.IsZero():
+	case a.State == job.Dead, a.State == job.Unknown, a.Missed > 0, a.Ended.IsZero():
 		return ""
 	}
 	return long(a.Ended.Sub(a.Began))

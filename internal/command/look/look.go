@@ -69,9 +69,9 @@ type command struct {
 	verb          string
 	config        stores.Config
 	json, encoded bool
-	check, forget bool // for jobs
-	token         fence.Token
-	arg           string // the name, or the pattern of ls and jobs
+	jobFlags
+	token fence.Token
+	arg   string // the name, or the pattern of ls and jobs
 
 	backend guard.Store
 	locks   *guard.Guard // on backend
@@ -148,22 +148,23 @@ func (c *command) flags() *flag.FlagSet {
 		f.Int64Var((*int64)(&c.token), "token", 0, "")
 	}
 	if c.verb == "jobs" {
-		f.BoolVar(&c.check, "check", false, "")
-		f.BoolVar(&c.forget, "forget", false, "")
+		c.jobFlags.define(f)
 	}
 	return f
 }
 
 // parse reads flags before and after the name.
 func (c *command) parse(args []string) error {
-	names, err := cli.Parse(c.flags(), args, true)
+	f := c.flags()
+	names, err := cli.Parse(f, args, true)
+	if err == nil {
+		err = c.jobFlags.resolve(cli.Given(f))
+	}
 	if err != nil {
 		return err
 	}
-	lists := c.verb == "ls" || c.verb == "jobs" && !c.forget
+	lists := c.verb == "ls" || c.verb == "jobs" && !c.changes()
 	switch {
-	case c.check && c.forget:
-		return errors.New("--check and --forget exclude each other")
 	case len(names) > 1 && lists:
 		return errors.New("more than one pattern; quote it, or the shell puts in files")
 	case len(names) > 1:

@@ -15,11 +15,13 @@ import (
 )
 
 const jobUsage = `usage: holdfast job --cron EXPR [--tz ZONE] [--once] [flags] NAME -- command [args...]
+       holdfast job --repeat [--due TIME] [flags] NAME -- command [args...]
        holdfast job --now [flags] NAME -- command [args...]
 
 Stays and runs the command at each due time, on one of the machines where it was
 started. An interrupted run is repeated. After downtime the newest due time is made up.
-"holdfast jobs" and "holdfast show NAME" list the runs.
+"holdfast jobs" and "holdfast show NAME" list the runs, and "holdfast jobs --pause NAME"
+pauses the job.
 
   holdfast job --cron '30 2 * * *' --tz Europe/Berlin report -- /usr/bin/report
 
@@ -27,8 +29,11 @@ Flags:
   --cron EXPR      five crontab fields, @daily or '@every 90s' (always in UTC)
   --tz ZONE        the zone of EXPR; default UTC, whatever the machine's zone is.
                    If replicas differ in EXPR or ZONE, both schedules are run.
-  --once           run what is due and exit, for a crontab line. A new job runs if
-                   it was due within the last minute, or within --catch-up.
+  --once           run what is due and exit, for a crontab line or a timer. It waits
+                   for a pending retry, and for another runner's sign of life. A new job
+                   runs if it was due within the last minute, or within --catch-up.
+  --require-success  with --once: wait for another machine's run too, and exit with 0
+                   only if the newest due time has succeeded or was paused
   --retry N        repeat a failed run up to N times, until the next is due; default 0
   --retry-delay D  the pause before each retry; default 10s
   --catch-up D     begin a run only if it is at most D late; default: no limit
@@ -38,6 +43,9 @@ Flags:
   --now            run the job by hand and exit. This replaces no scheduled run, and
                    waits for one in progress. In place of the flags above it takes
                    --wait, --no-wait and --conflict-exit of "holdfast run".
+  --repeat         like --now, but run the last due time that did not succeed again.
+                   Its success cancels a pending retry.
+  --due TIME       with --repeat: this due time instead, as in 2027-01-15T02:30:00+01:00
   --ttl D, --label TEXT   as for "holdfast run"
 
 The command sees the variables of "holdfast run", HOLDFAST_DUE (RFC 3339 in the zone
@@ -47,15 +55,16 @@ In a run, signals and a lost lock reach the command as under "holdfast run". Aft
 TERM, INT, QUIT, or a HUP that ends the command, holdfast exits as the command did,
 and the run counts as interrupted unless that was with 0. Between runs these four
 signals end holdfast, and USR1 and USR2 are ignored. A failed run, a lost lock and an
-outage of the store are logged to stderr; they end holdfast only with --once or --now.
+outage of the store are logged to stderr; they end holdfast only if it does not stay.
 
 Exit codes:
   that of the command's last attempt; 128+N if signal N ended it, or came between runs
   0    --once: also if nothing is due, or another machine is running the job
-  64   wrong usage
-  69   the store refused; with --once or --now also if it did not answer for 30 s
-  75   --once, --now: the lock did not become free
-  79   --once, --now: the lease was lost before the outcome was recorded
+  1    --require-success: the newest due time has not succeeded, and nothing is pending
+  64   wrong usage; --repeat: there is no such due time
+  69   the store refused; with --once, --now or --repeat also if it was silent for 30 s
+  75   --once, --now, --repeat: the lock did not become free
+  79   --once, --now, --repeat: the lease was lost before the outcome was recorded
   126  the command cannot be started; 127: there is no such command
 ` + stores.Help
 
@@ -70,10 +79,12 @@ func Job(args []string) int {
 
 // jobOptions are the flags that only "holdfast job" has.
 type jobOptions struct {
-	cron, tz              string
-	once, now, atMostOnce bool
-	retries, limit        int
-	retryDelay, catchUp   time.Duration
+	cron, tz               string
+	once, now, atMostOnce  bool
+	repeat, requireSuccess bool
+	due                    time.Time
+	retries, limit         int
+	retryDelay, catchUp    time.Duration
 
 	// These are set by resolve.
 	given    map[string]bool
@@ -86,6 +97,14 @@ func jobFlags(f *flag.FlagSet) *jobOptions {
 	f.StringVar(&j.tz, "tz", "UTC", "")
 	f.BoolVar(&j.once, "once", false, "")
 	f.BoolVar(&j.now, "now", false, "")
+	f.BoolVar(&j.repeat, "repeat", false, "")
+	f.BoolVar(&j.requireSuccess, "require-success", false, "")
+	f.Func("due", "", func(s string) (err error) {
+		if j.due, err = time.Parse(time.RFC3339Nano, s); err != nil || j.due.IsZero() {
+			return errors.New(`want a time with its offset, as in 2027-01-15T02:30:00+01:00; "holdfast jobs --json" prints them`)
+		}
+		return nil
+	})
 	f.BoolVar(&j.atMostOnce, "at-most-once", false, "")
 	f.IntVar(&j.retries, "retry", 0, "")
 	f.IntVar(&j.limit, "max-interruptions", 0, "")
@@ -98,9 +117,12 @@ func jobFlags(f *flag.FlagSet) *jobOptions {
 func (j *jobOptions) resolve(f *flag.FlagSet) error {
 	const maxRetries = 10_000
 	j.given = cli.Given(f)
-	excluded, why := "wait no-wait conflict-exit", "needs --now"
+	excluded, why := "wait no-wait conflict-exit", "needs --now or --repeat"
+	const scheduled = "cron tz once require-success retry retry-delay catch-up at-most-once max-interruptions"
 	if j.now {
-		excluded, why = "cron tz once retry retry-delay catch-up at-most-once max-interruptions", "and --now exclude each other"
+		excluded, why = scheduled+" repeat", "and --now exclude each other"
+	} else if j.repeat {
+		excluded, why = scheduled, "and --repeat exclude each other"
 	}
 	for name := range strings.FieldsSeq(excluded) {
 		if j.given[name] {
@@ -108,8 +130,12 @@ func (j *jobOptions) resolve(f *flag.FlagSet) error {
 		}
 	}
 	switch {
-	case j.now:
+	case j.given["due"] && !j.repeat:
+		return errors.New("--due needs --repeat")
+	case j.now || j.repeat:
 		return nil
+	case j.requireSuccess && !j.once:
+		return errors.New("--require-success needs --once")
 	case j.cron == "":
 		return errors.New("--cron is missing, as in --cron '30 2 * * *'; --now runs a job by hand")
 	case j.retries < 0 || j.retries > maxRetries:
@@ -157,8 +183,14 @@ func (j *jobOptions) policy() (opts []job.Option) {
 	if j.catchUp > 0 {
 		opts = append(opts, job.CatchUp(j.catchUp))
 	}
+	if j.requireSuccess {
+		opts = append(opts, job.RequireSuccess())
+	}
 	return opts
 }
+
+// stays reports whether holdfast goes on after a run.
+func (j *jobOptions) stays() bool { return !j.once && !j.now && !j.repeat }
 
 // zoneInDoubt reports whether cron, which uses the local zone, may mean other times than the schedule.
 func (j *jobOptions) zoneInDoubt() bool {

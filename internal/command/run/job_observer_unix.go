@@ -59,8 +59,11 @@ func (o *jobObserver) Job(ctx context.Context, e guard.JobEvent) {
 	switch e.Kind {
 	case guard.JobBegan:
 		holdOf(ctx).attempt = e.Attempt
+		if o.flags.repeat {
+			o.log("%q due at %s: beginning attempt %d", e.Name, due, e.Attempt)
+		}
 	case guard.JobChecked:
-		if s := o.flags.schedule; !o.announced && !o.flags.once && !o.flags.now {
+		if s := o.flags.schedule; !o.announced && o.flags.stays() {
 			o.announced = true
 			o.log("%q has the schedule %v, next due at %s", e.Name, s, s.Next(time.Now()).Format(time.RFC3339Nano))
 		}
@@ -69,6 +72,10 @@ func (o *jobObserver) Job(ctx context.Context, e guard.JobEvent) {
 	case guard.JobDied:
 		o.log("%q due at %s: attempt %d was interrupted: %v", e.Name, due, e.Attempt, e.Err)
 	case guard.JobMissed:
+		if e.Err != nil {
+			o.log("%q may have missed %d of its runs, the last one due at %s: %v", e.Name, e.Missed, due, e.Err)
+			return
+		}
 		o.log("%q missed %d of its runs, the last one due at %s", e.Name, e.Missed, due)
 	case guard.JobBlocked:
 		o.log("%q is blocked, still trying: %v", e.Name, jobError{e.Err})

@@ -76,11 +76,13 @@ func (r *jobRunner) schedule(ctx context.Context) error {
 			return nestedError(name)
 		}
 	}
+	if r.wait >= 0 {
+		name = name.Wait(r.wait)
+	}
 	switch {
+	case r.job.repeat:
+		return job.Repeat(ctx, name, r.job.due, r.attempt)
 	case r.job.now:
-		if r.wait >= 0 {
-			name = name.Wait(r.wait)
-		}
 		return job.RunNow(ctx, name, r.attempt)
 	case r.job.once:
 		_, err := job.RunDue(ctx, name, r.job.schedule, r.attempt, r.job.policy()...)
@@ -140,7 +142,7 @@ func (r *jobRunner) exit(ctx context.Context, err error) (code int, by syscall.S
 		return caught.Code(), caught.Signal.(syscall.Signal)
 	}
 	// The last run of a process that stays may be long past, and then says nothing about its end.
-	decisive := last.hold != nil && (r.job.once || r.job.now || last.stopped)
+	decisive := last.hold != nil && (!r.job.stays() || last.stopped)
 	switch {
 	case decisive && last.hold.lost.Load():
 		return cli.Fail(os.Stderr, cli.Lost, "job: the lease on %q was lost or could not be renewed (the command ended with %d)", r.name, last.code), 0
@@ -151,6 +153,8 @@ func (r *jobRunner) exit(ctx context.Context, err error) (code int, by syscall.S
 			warn("job", "%s", cli.Plain(jobError{err}.Error()))
 		}
 		return last.code, last.by
+	case errors.Is(err, job.ErrNotSucceeded):
+		return cli.Fail(os.Stderr, cli.Failed, "job: %v", jobError{err}), 0
 	}
 	return r.refused(r.name, jobError{err})
 }
