@@ -26,8 +26,36 @@ var storedRecord string
 //go:embed testdata/record-stopped.json
 var stoppedRecord string
 
+// pausedRecord has the fields for pauses, repeats, replaced due times and lost records.
+//
+//go:embed testdata/record-paused.json
+var pausedRecord string
+
+// plant stores a record under the job's name, which it returns.
+func (f *fleet) plant(record string) guard.Name {
+	n := f.member().name
+	require.NoError(f.t, guard.Do(f.t.Context(), n, func(ctx context.Context) error {
+		return guard.Save(runs.AsKeeper(ctx), n, time.Hour, json.RawMessage(record))
+	}))
+	return n
+}
+
+func TestAPausedJobResumesFromAStoredRecord(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.at("4h10m")
+		n := f.plant(pausedRecord)
+		f.run(hourly, succeed)
+		assert.Equal(t, "ann@laptop", f.status().PausedBy)
+		assert.True(t, f.status().Last().Repeat)
+		f.at("5h10m")
+		require.NoError(t, job.Resume(t.Context(), n))
+		f.at("6h")
+		assert.Equal(t, []string{"02:00 unknown 2", "02:30 replaced 1", "02:00 succeeded 1", "05:00 paused 3", "06:00 succeeded 1"}, f.history())
+	})
+}
+
 func TestStoredRecordIsRewrittenWithoutLoss(t *testing.T) {
-	for _, stored := range []string{storedRecord, stoppedRecord} {
+	for _, stored := range []string{storedRecord, stoppedRecord, pausedRecord} {
 		record, ok := runs.Parse(stored)
 		require.True(t, ok)
 		text, err := record.JSON()
@@ -39,10 +67,7 @@ func TestStoredRecordIsRewrittenWithoutLoss(t *testing.T) {
 func TestJobResumesFromAStoredRecord(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		f.at("5h10m")
-		n := f.member().name
-		require.NoError(t, guard.Do(t.Context(), n, func(ctx context.Context) error {
-			return guard.Save(ctx, n, time.Hour, json.RawMessage(storedRecord))
-		}))
+		n := f.plant(storedRecord)
 		assert.WithinDuration(t, f.start.Add(141*time.Minute), f.status().LastSuccess, 0)
 
 		custom := struct{ job.Schedule }{job.Every(2 * time.Hour)}

@@ -1,0 +1,184 @@
+package job_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/job"
+)
+
+// call is one call of RunDue by a new process, at that long after midnight.
+func (f *fleet) call(at string, s job.Schedule, opts ...job.Option) (ran bool) {
+	f.t.Helper()
+	f.at(at)
+	ran, err := job.RunDue(f.t.Context(), f.member().name, s, f.noting(succeed), opts...)
+	require.NoError(f.t, err)
+	return ran
+}
+
+func TestAChangeOfScheduleCostsNoNight(t *testing.T) {
+	type deploy struct{ at, cron string }
+	for name, tc := range map[string]struct {
+		deploys []deploy
+		want    []string // from the second night on
+	}{
+		"later":                     {[]deploy{{"12h", "0 3"}}, []string{"02:30 replaced 1", "03:00 succeeded 1"}},
+		"earlier":                   {[]deploy{{"12h", "0 2"}}, []string{"02:00 succeeded 1", "02:30 replaced 1"}},
+		"earlier, between the two":  {[]deploy{{"26h15m", "0 2"}}, []string{"02:30 succeeded 1"}},
+		"rolled back between them":  {[]deploy{{"12h", "0 3"}, {"26h45m", "30 2"}}, []string{"02:30 replaced 1", "03:00 succeeded 1"}},
+		"twice in the same morning": {[]deploy{{"26h15m", "0 2"}, {"26h20m", "10 2"}}, []string{"02:30 succeeded 1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, func(t *testing.T, f *fleet) {
+				m := f.run(cronIn(t, "30 2 * * *", "UTC"), succeed)
+				for _, d := range tc.deploys {
+					f.at(d.at)
+					m.stop()
+					m = f.run(cronIn(t, d.cron+" * * *", "UTC"), succeed)
+				}
+				for ; time.Since(f.start) < 28*time.Hour; time.Sleep(time.Minute) {
+					require.Contains(t, []job.State{job.Succeeded, job.Running}, f.status().State, time.Now())
+				}
+				assert.Equal(t, tc.want, f.history()[1:])
+				assert.Empty(t, f.reported(guard.JobMissed))
+			})
+		})
+	}
+}
+
+func TestALateFirstCallAfterAChangeOfScheduleLosesNoNight(t *testing.T) {
+	before, after := cronIn(t, "30 2 * * *", "UTC"), cronIn(t, "0 2 * * *", "UTC")
+	t.Run("it runs within CatchUp", func(t *testing.T) {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			f.call("2h30m", before)
+			assert.True(t, f.call("26h1m30s", after, job.CatchUp(time.Hour)))
+			f.at("40h")
+			assert.Equal(t, job.Succeeded, f.status().State)
+			f.call("50h", after)
+			assert.Equal(t, []string{"02:30 succeeded 1", "02:00 succeeded 1", "02:30 replaced 1", "02:00 succeeded 1"}, f.history())
+		})
+	})
+	t.Run("otherwise the night is overdue, and then missed", func(t *testing.T) {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			f.call("2h30m", before)
+			assert.False(t, f.call("26h1m30s", after))
+			f.at("26h33m")
+			assert.Equal(t, job.Overdue, f.status().State)
+			f.call("50h", after)
+			assert.Equal(t, []string{"02:30 succeeded 1", "02:30 missed 1", "02:00 succeeded 1"}, f.history())
+		})
+	})
+	t.Run("or a later call makes it up", func(t *testing.T) {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			f.call("2h30m", before)
+			f.call("26h5m", after)
+			assert.True(t, f.call("26h35m", after))
+		})
+	})
+	t.Run("a night that has run is not run again", func(t *testing.T) {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			f.call("2h", after)
+			assert.False(t, f.call("12h", before, job.CatchUp(24*time.Hour)))
+		})
+	})
+}
+
+func TestARollbackAfterDowntimeRecordsWhatWasMissed(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		monthly := cronIn(t, "@monthly", "UTC")
+		f.run(monthly, succeed).stop()
+		f.run(hourly, succeed).stop()
+		f.at("3h30m")
+		f.run(monthly, succeed)
+		assert.Equal(t, []string{"02:00 missed 2", "03:00 succeeded 1"}, f.history())
+	})
+}
+
+func TestAnAbortedCanaryDoesNotHideAnOverdueJob(t *testing.T) {
+	for _, oldStops := range []string{"13h", "60h"} {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			old := f.run(cronIn(t, "30 2 * * *", "UTC"), succeed)
+			f.at("12h")
+			f.run(cronIn(t, "30 2 1 * *", "UTC"), succeed).stop()
+			f.at(oldStops)
+			old.stop()
+			assert.Equal(t, job.Succeeded, f.status().State)
+			time.Sleep(15 * time.Hour)
+			info := f.status()
+			assert.Equal(t, job.Overdue, info.State)
+			assert.Less(t, time.Since(info.Next), 2*time.Hour)
+		})
+	}
+}
+
+func TestAScheduleThatHasLeftIsNotOverdueBehindALongRun(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.run(cronIn(t, "30 2 * * *", "UTC"), succeed).stop()
+		f.run(cronIn(t, "0 2 * * *", "UTC"), takes(time.Hour))
+		f.at("2h59m")
+		assert.Equal(t, job.Running, f.status().State)
+	})
+}
+
+func TestALateReplicaStillRunsADueTimeThatWasReplaced(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		late := f.run(cronIn(t, "30 2 * * *", "UTC"), succeed)
+		f.run(cronIn(t, "0 2 * * *", "UTC"), succeed)
+		late.cut.Store(true)
+		f.at("2h40m")
+		late.cut.Store(false)
+		f.at("2h41m")
+		assert.Equal(t, []string{"02:00 succeeded 1", "02:30 replaced 1", "02:30 succeeded 1"}, f.history())
+	})
+}
+
+func TestAFrequentScheduleDoesNotPushADueTimeOverTheHorizon(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.call("1m", hourly)
+		f.run(job.Every(13*time.Second), succeed)
+		f.at("1h3m")
+		assert.Contains(t, f.history(), "01:00 replaced 1")
+	})
+}
+
+func TestDueTimesCountFromTheLastRunOfOncePer(t *testing.T) {
+	for name, tc := range map[string]struct {
+		lastRun, start string
+		want           []string
+	}{
+		"downtime over the first night":  {"2h30m", "30h", []string{"02:30 succeeded 1"}},
+		"a due time in the cool-down":    {"9h", "28h", []string{"02:30 succeeded 1"}},
+		"it ran a little before the due": {"2h", "14h", []string{"02:30 replaced 1", "02:30 succeeded 1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, func(t *testing.T, f *fleet) {
+				f.at(tc.lastRun)
+				_, err := guard.OncePer(t.Context(), f.member().name, 24*time.Hour, func(context.Context) error { return nil })
+				require.NoError(t, err)
+				f.at(tc.start)
+				f.run(cronIn(t, "30 2 * * *", "UTC"), succeed)
+				f.at("36h")
+				assert.Equal(t, tc.want, f.history()[1:])
+			})
+		})
+	}
+}
+
+func TestTheCoolDownOfOncePerBlocksNothingBeforeTheFirstDueTime(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		nightly := cronIn(t, "30 2 * * *", "UTC")
+		f.at("2h30m")
+		_, err := guard.OncePer(t.Context(), f.member().name, 24*time.Hour, func(context.Context) error { return nil })
+		require.NoError(t, err)
+		assert.False(t, f.call("14h", nightly, job.RequireSuccess()))
+		f.run(nightly, succeed)
+		f.at("25h")
+		assert.Empty(t, f.reported(guard.JobBlocked))
+		assert.Equal(t, "30 2 * * * (UTC)", f.status().Schedule)
+	})
+}

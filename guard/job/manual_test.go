@@ -1,0 +1,115 @@
+package job_test
+
+import (
+	"context"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/job"
+	"github.com/holdfast-go/holdfast/retry"
+)
+
+// repeat calls Repeat on a new process, and returns the due time as the function saw it.
+func (f *fleet) repeat(due time.Time, result error) (got string) {
+	f.t.Helper()
+	err := job.Repeat(f.t.Context(), f.member().name, due, func(_ context.Context, due time.Time) error {
+		got = due.Format(time.RFC3339)
+		return result
+	})
+	require.ErrorIs(f.t, err, result)
+	return got
+}
+
+func TestRepeatKeepsTheDueTimeAndItsZone(t *testing.T) {
+	tokyo := cronIn(t, "30 0 * * *", "Asia/Tokyo")
+	for name, s := range map[string][2]job.Schedule{
+		"cron":                 {tokyo, tokyo},
+		"custom":               {struct{ job.Schedule }{tokyo}, struct{ job.Schedule }{tokyo}},
+		"the zone has changed": {tokyo, cronIn(t, "30 15 * * *", "UTC")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, func(t *testing.T, f *fleet) {
+				m := f.run(s[0], fail)
+				f.at("20h")
+				m.stop()
+				f.run(s[1], succeed)
+				f.at("48h")
+				assert.Equal(t, "2000-01-02T00:30:00+09:00", f.repeat(time.Time{}, nil))
+				assert.Equal(t, []string{"15:30 failed 1", "15:30 succeeded 1", "15:30 succeeded 2"}, f.history())
+			})
+		})
+	}
+}
+
+func TestASuccessfulRepeatCancelsTheRetryAndAFailedOneUsesUpNone(t *testing.T) {
+	for result, want := range map[error][]string{
+		nil:    {"01:00 failed 1", "01:00 succeeded 2"},
+		io.EOF: {"01:00 failed 1", "01:00 failed 2", "01:00 failed 3", "01:00 failed 4"},
+	} {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			f.run(hourly, fail, job.Retry(retry.Constant(10*time.Minute).Attempts(3)))
+			f.at("1h5m")
+			f.repeat(time.Time{}, result)
+			f.at("1h59m")
+			assert.Equal(t, want, f.history())
+			assert.Equal(t, result == nil, f.status().State.Healthy())
+		})
+	}
+}
+
+func TestRepeatWorksBackThroughFailedAndMissedDueTimes(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.run(hourly, succeed).stop()
+		f.at("4h30m")
+		m := f.run(hourly, fail)
+		for _, hour := range []string{"04", "03", "02", "01"} {
+			assert.Equal(t, "2000-01-01T"+hour+":00:00Z", f.repeat(time.Time{}, nil))
+		}
+		require.ErrorIs(t, job.Repeat(t.Context(), m.name, time.Time{}, succeed), guard.ErrInvalid)
+		assert.Equal(t, job.Succeeded, f.status().State)
+	})
+}
+
+func TestRepeatingAnOlderDueTimeDoesNotHideANewerFailure(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.run(hourly, fail)
+		f.at("2h30m")
+		f.repeat(f.start.Add(time.Hour), nil)
+		info := f.status()
+		assert.Equal(t, job.Failed, info.State)
+		assert.Equal(t, 2*time.Hour, info.Last().Due.Sub(f.start))
+		assert.True(t, info.Runs[0].Repeat)
+	})
+}
+
+func TestRepeatRefusesATimeThatWasNoDueTime(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		n := f.member().name
+		require.ErrorIs(t, job.Repeat(t.Context(), n, f.start, f.noting(succeed)), guard.ErrInvalid)
+		f.run(hourly, succeed).stop()
+		f.at("30h30m")
+		f.run(hourly, succeed).stop()
+		f.at("31h30m")
+		for _, offset := range []time.Duration{90 * time.Minute, 31 * time.Hour, 32 * time.Hour} { // inside a range, overdue, to come
+			require.ErrorIs(t, job.Repeat(t.Context(), n, f.start.Add(offset), f.noting(succeed)), guard.ErrInvalid, offset)
+		}
+		assert.Len(t, f.called(), 1)
+		assert.Equal(t, "2000-01-01T02:00:00Z", f.repeat(f.start.Add(2*time.Hour).In(time.FixedZone("", 3600)), nil))
+	})
+}
+
+func TestRepeatReadsTheZoneOfARecordWithoutOffsets(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.at("5h10m")
+		f.plant(storedRecord)
+		assert.Equal(t, "2000-01-01T05:00:00Z", f.repeat(time.Time{}, nil))
+		assert.Equal(t, 3, f.status().Last().Number)
+		assert.Zero(t, f.status().RetryAt)
+		assert.Equal(t, "1999-12-31T07:30:00+01:00", f.repeat(time.Date(1999, 12, 31, 6, 30, 0, 0, time.UTC), nil))
+	})
+}
