@@ -13,7 +13,8 @@
 //   - After downtime or a long run, the newest due time is made up and older ones are recorded as
 //     missed. See [CatchUp].
 //   - A changed schedule counts from when it is first seen. While replicas with both are up, each
-//     due time of either is run once.
+//     due time of either is run once. Afterwards the old one is recorded as [Replaced].
+//   - An operator can [Pause] and [Resume] a job, and [Repeat] a due time.
 //
 // A run whose success could not be saved may be repeated, so use the due time as an idempotency
 // key. As under any lease, a paused process can overlap with the next one; see package fence.

@@ -21,7 +21,8 @@ type options struct {
 }
 
 // AtMostOnce never begins a due time twice. An interrupted run is recorded as dead and stays
-// unfinished. AtMostOnce cannot be combined with [Retry] or [MaxInterruptions].
+// unfinished. If the store loses the record, a due time that may have begun is recorded as [Unknown],
+// except by a process that starts later and cannot know. AtMostOnce cannot be combined with [Retry] or [MaxInterruptions].
 func AtMostOnce() Option {
 	return func(o *options) error { o.atMostOnce = true; return nil }
 }
