@@ -108,3 +108,25 @@ func TestALayerThatChangesNamesStillRunsJobs(t *testing.T) {
 	assert.True(t, ranNow(t, n, time.Hour))
 	assert.False(t, ranNow(t, n, time.Hour))
 }
+
+func TestSaveAndDeleteLeaveTheRecordOfOncePer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks, err := guard.New(memstore.New())
+		require.NoError(t, err)
+		n := locks.Name("report")
+		_, err = guard.OncePer(t.Context(), n, time.Hour, func(context.Context) error { return nil })
+		require.NoError(t, err)
+		before, err := guard.LoadSaved(t.Context(), n)
+		require.NoError(t, err)
+
+		require.ErrorIs(t, saveUnderLock(t, n, 1), guard.ErrInvalid)
+		require.ErrorIs(t, guard.Do(t.Context(), n, func(ctx context.Context) error {
+			_, err := guard.LoadSaved(ctx, n)
+			require.NoError(t, err)
+			return guard.Delete(ctx, n)
+		}), guard.ErrInvalid)
+		after, err := guard.LoadSaved(t.Context(), n)
+		require.NoError(t, err)
+		assert.Equal(t, before.Value, after.Value)
+	})
+}

@@ -39,3 +39,20 @@ func TestAManualRunLeavesNoDueTimeThatGoesStale(t *testing.T) {
 		require.NotContains(t, admin.values(t), reportNext)
 	})
 }
+
+func TestAPausedJobIsNeitherOverdueNorMissed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memstore.New()
+		tel, _ := hourlyReplica(t, store, nothing)
+		locks, err := guard.New(store)
+		require.NoError(t, err)
+		require.NoError(t, job.Pause(t.Context(), locks.Name("report")))
+		time.Sleep(3*time.Hour + time.Minute)
+		require.NotContains(t, tel.values(t), reportNext)
+
+		require.NoError(t, job.Resume(t.Context(), locks.Name("report")))
+		time.Sleep(6 * time.Minute)
+		require.Greater(t, tel.values(t)[reportNext], time.Now().Unix())
+		require.Zero(t, tel.values(t)[reportRuns+"missed"])
+	})
+}

@@ -59,6 +59,40 @@ func (s scenario) repeatsJob() {
 	assert.Equal(s, len(info.Runs), info.Runs[0].Number)
 }
 
+func (s scenario) operatesJob() {
+	operator := s.replica().lock
+	info, err := job.Status(s.ctx, operator)
+	if _, ok := s.findSaver(); !ok {
+		require.ErrorIs(s, job.Pause(s.ctx, operator), guard.ErrUnsupported)
+		return
+	}
+	require.NoError(s, err)
+	schedule, late := dueOnce{info.Time.Add(-time.Second)}, job.CatchUp(time.Hour)
+	var got time.Time
+	note := func(_ context.Context, due time.Time) error { got = due; return nil }
+	_, err = job.RunDue(s.ctx, s.replica().lock, schedule, func(context.Context, time.Time) error {
+		ran, err := job.RunDue(s.ctx, operator, schedule, note, late)
+		assert.NoError(s, err)
+		assert.False(s, ran)
+		return assert.AnError
+	}, late)
+	require.ErrorIs(s, err, assert.AnError)
+	_, err = job.RunDue(s.ctx, operator, schedule, note, late, job.RequireSuccess())
+	require.ErrorIs(s, err, job.ErrNotSucceeded)
+
+	require.NoError(s, job.Pause(s.ctx, operator))
+	require.ErrorIs(s, guard.Do(s.ctx, operator, func(ctx context.Context) error { return guard.Save(ctx, operator, time.Hour, 1) }), guard.ErrInvalid)
+	require.NoError(s, job.Repeat(s.ctx, operator, time.Time{}, note))
+	assert.WithinDuration(s, schedule.at, got, 0)
+	info, err = job.Status(s.ctx, operator)
+	require.NoError(s, err)
+	assert.Equal(s, job.Paused, info.State)
+
+	require.NoError(s, job.Resume(s.ctx, operator))
+	_, err = job.RunDue(s.ctx, operator, schedule, note, late, job.RequireSuccess())
+	require.NoError(s, err)
+}
+
 // awaitSuccess returns when a run of the job is recorded as succeeded, or ctx ends.
 func awaitSuccess(ctx context.Context, n guard.Name) {
 	for ; ctx.Err() == nil; time.Sleep(200 * time.Millisecond) {

@@ -5,12 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
-	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
-	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/compat/protocol"
 )
 
@@ -20,16 +17,11 @@ func TestARunChangesHandsWithAReleaseThatCountsStops(t *testing.T) {
 	p := startPair(t, startRedis(t), "721cc7e", current)
 	req := p.job("stopped")
 	req.Op, req.Period = protocol.RunJob, period
-	rdb := redis.NewClient(&redis.Options{Addr: p.store.address})
-	defer rdb.Close()
-	store, err := redisstore.New(rdb)
-	require.NoError(t, err)
-	locks, err := guard.New(store)
-	require.NoError(t, err)
+	name := p.ownName(req)
 	var due time.Time
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	_, err = job.RunDue(ctx, locks.Name(req.Name...), job.Every(period), func(_ context.Context, at time.Time) error {
+	_, err := job.RunDue(ctx, name, job.Every(period), func(_ context.Context, at time.Time) error {
 		due = at
 		stop()
 		return context.Canceled

@@ -157,3 +157,23 @@ func TestAStoreWithoutJobsHasNoTable(t *testing.T) {
 		}
 	})
 }
+
+func TestAPausedJobShowsWhoPausedItAndRaisesNoAlert(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memstore.New()
+		runHourly(t, store, "report", nil)
+		locks, err := guard.New(store, guard.Label("<ann>"))
+		require.NoError(t, err)
+		require.NoError(t, job.Pause(t.Context(), locks.Name("report")))
+		time.Sleep(2 * time.Hour)
+		_, err = job.RunDue(t.Context(), locks.Name("report"), job.Every(time.Hour), func(context.Context, time.Time) error { return assert.AnError })
+		require.NoError(t, err)
+
+		page := lockpage.New(lockpage.Store(store))
+		assert.Contains(t, read(t, page, ""), "Nobody waits\n")
+		assert.Contains(t, read(t, page, ""), "paused | 2 h ago on pod-1, took 10 s | paused 2 h ago by &lt;ann&gt; | ")
+		assert.Contains(t, ask(page, "").Body.String(), `aria-label="1 succeeded, 1 paused"`)
+		assert.Contains(t, read(t, page, "name=report"), "report is paused")
+		assert.NotContains(t, read(t, lockpage.New(lockpage.Store(store), lockpage.HideNames()), ""), "&lt;ann")
+	})
+}

@@ -122,3 +122,35 @@ func TestARunIsShownAsDeadOnceItsLockIsGone(t *testing.T) {
 		assert.ErrorIs(t, err, guard.ErrLost)
 	})
 }
+
+func TestAJobIsPausedAndResumed(t *testing.T) {
+	withJobs(t, func(t *testing.T, s jobStore) {
+		go s.runDue("report", nil)
+		synctest.Wait()
+		s.exits(75, "jobs --pause --wait 1s report")
+		assert.Contains(t, s.exits(0, "jobs --pause --label ann report"), "report is paused by ann since ")
+		time.Sleep(2 * time.Hour)
+		s.runDue("report", nil)
+		assert.Regexp(t, `report +paused .* succeeded +paused by ann`, s.exits(0, "jobs --check"))
+		assert.Contains(t, s.exits(0, "show report"), "paused 2 runs since")
+		assert.Contains(t, s.exits(0, "jobs --json report"), `"paused_by":"ann","paused_at":"2000-01-01T00:00:03Z"`)
+		assert.Contains(t, s.exits(0, "jobs --resume --json report"), `"state":"succeeded","schedule"`)
+		assert.Contains(t, s.exits(0, "jobs --pause report"), whoAmI())
+		for _, absent := range []string{"--pause typo", "--resume typo", "--pause *"} {
+			s.exits(1, "jobs "+absent)
+		}
+	})
+}
+
+func TestJobsRefusesFlagsThatDoNotGoTogether(t *testing.T) {
+	for flags, says := range map[string]string{
+		"--pause --resume a":   "--pause and --resume exclude each other",
+		"--check --forget a":   "--check and --forget exclude each other",
+		"--resume --label b a": "--label needs --pause",
+		"--wait 1s":            "--wait needs",
+		"--pause --wait -1s a": "0 or more",
+		"--pause":              "name of the lock is missing",
+	} {
+		assert.ErrorContains(t, (&command{verb: "jobs"}).parse(strings.Fields(flags)), says)
+	}
+}

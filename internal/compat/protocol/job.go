@@ -6,5 +6,8 @@ import "time"
 // time as the Value, and lasts until its lock is lost.
 const RunJob Op = "run-job"
 
+// RunBriefJob is [RunJob] with runs that succeed at once.
+const RunBriefJob Op = "run-brief-job"
+
 // JobTTL is the TTL of the lock of [RunJob].
 const JobTTL = 3 * time.Second

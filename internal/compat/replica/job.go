@@ -12,12 +12,17 @@ import (
 	"github.com/holdfast-go/holdfast/internal/compat/protocol"
 )
 
-func init() { newerOps[protocol.RunJob] = (*replica).runJob } //nolint:gochecknoinits // Releases without package job leave this file out.
+func init() { //nolint:gochecknoinits // Releases without package job leave this file out.
+	newerOps[protocol.RunJob], newerOps[protocol.RunBriefJob] = (*replica).runJob, (*replica).runJob
+}
 
 func (r *replica) runJob(ctx context.Context, c call) (protocol.Event, error) {
 	name := r.locks.With(guard.TTL(protocol.JobTTL)).Name(c.Name...)
 	return protocol.Event{}, job.Run(ctx, name, job.Every(c.Period), func(ctx context.Context, due time.Time) error {
 		c.report(protocol.Event{Entered: true, Token: int64(fence.From(ctx)), Value: due.Format(time.RFC3339Nano)})
+		if c.Op == protocol.RunBriefJob {
+			return nil
+		}
 		<-ctx.Done()
 		return context.Cause(ctx)
 	})

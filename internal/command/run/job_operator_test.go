@@ -1,0 +1,85 @@
+//go:build unix
+
+package run_test
+
+import (
+	"encoding/json"
+	"os"
+	"regexp"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard/job"
+)
+
+func TestJobRepeatKeepsTheDueTime(t *testing.T) {
+	f := newFleet(t)
+	const prints = "echo $HOLDFAST_DUE $HOLDFAST_ATTEMPT"
+	due := f.due.Format(time.RFC3339)
+	assert.Equal(t, 64, f.shell(prints, "--repeat").End())
+	assert.Equal(t, 3, f.shell("exit 3", f.once()...).End())
+	assert.Equal(t, 4, f.shell("exit 4", "--repeat").End())
+
+	p := f.shell(prints, "--repeat")
+	assert.Equal(t, due+" 3", p.next())
+	assert.Zero(t, p.End())
+	assert.Contains(t, p.Err.String(), "due at "+due)
+	assert.Equal(t, job.Succeeded, f.status().State)
+
+	assert.Equal(t, 64, f.shell(prints, "--repeat").End())
+	assert.Equal(t, 64, f.shell(prints, "--repeat", "--due", f.due.Add(time.Minute).Format(time.RFC3339)).End())
+	assert.Equal(t, due+" 4", f.shell(prints, "--repeat", "--due", f.due.UTC().Format(time.RFC3339)).next())
+}
+
+// manifestFlags returns the flags of the manual's CronJob, for a job that was due two hours ago.
+// Only the store and the lengths of the waits differ.
+func manifestFlags(t *testing.T) []string {
+	t.Helper()
+	manual, err := os.ReadFile("../../../docs/command.md")
+	require.NoError(t, err)
+	found := regexp.MustCompile(`args: (\[[^]]+])`).FindSubmatch(manual)
+	require.NotNil(t, found)
+	var args []string
+	require.NoError(t, json.Unmarshal(found[1], &args))
+	require.Equal(t, "job", args[0])
+	flags := args[1 : slices.Index(args, "--")-1]
+	store := slices.Index(flags, "--store")
+	due := time.Now().UTC().Add(-2 * time.Hour)
+	return append(slices.Delete(flags, store, store+2), "--cron", due.Format("4 15 * * *"), "--tz=UTC", "--retry-delay=2s", "--ttl=4s")
+}
+
+func TestTheManualsCronJobReportsOnlyFinishedWorkAsDone(t *testing.T) {
+	t.Run("a run that has failed for good", func(t *testing.T) {
+		f, flags := newFleet(t), manifestFlags(t)
+		assert.Equal(t, 3, f.shell("exit $HOLDFAST_ATTEMPT", flags...).End())
+		next := f.shell("echo ran", flags...)
+		assert.Equal(t, 1, next.End())
+		assert.Empty(t, next.next())
+		assert.Contains(t, next.Err.String(), "is failed: exit code 3")
+
+		assert.Zero(t, f.shell("true", "--repeat").End())
+		assert.Zero(t, f.shell("exit 1", flags...).End())
+	})
+	t.Run("a pod that is evicted before its retry", func(t *testing.T) {
+		f, flags := newFleet(t), manifestFlags(t)
+		first := f.shell("exit 3", append(slices.Clone(flags), "--retry-delay=8s")...)
+		require.Eventually(t, func() bool { return !f.status().RetryAt.IsZero() }, soon, tick)
+		first.Signal(syscall.SIGTERM)
+		assert.NotZero(t, first.End())
+		next := f.shell("echo $HOLDFAST_ATTEMPT", flags...)
+		assert.Equal(t, "2", next.next())
+		assert.Zero(t, next.End())
+	})
+	t.Run("a pod that is killed as its run begins", func(t *testing.T) {
+		f, flags := newFleet(t), manifestFlags(t)
+		assert.NotZero(t, f.shell("kill -KILL $PPID", flags...).End())
+		next := f.shell("echo $HOLDFAST_ATTEMPT", flags...)
+		assert.Equal(t, "2", next.next())
+		assert.Zero(t, next.End())
+	})
+}
