@@ -37,6 +37,17 @@ type Saver interface {
 	ListSaved(ctx context.Context, each func(name string, v Saved) bool) error
 }
 
+// JobLister is a [Saver] that finds the records of package job without transferring other values.
+// Such a record begins with {"holdfast_runs": and contains "job":{. It is saved for ten years, and a
+// store may rely on that to find it.
+//
+// job.List asks only the outermost Saver for this interface, since a layer may change names or values.
+// A layer that overrides ListSaved of an embedded store must therefore override ListJobs too.
+type JobLister interface {
+	// ListJobs is like ListSaved, but may leave out every value that is not a job record.
+	ListJobs(ctx context.Context, each func(name string, v Saved) bool) error
+}
+
 // Saved is a value as a [Saver] keeps it.
 type Saved struct {
 	Value   string        // at most 64 KiB of JSON; empty if there is none

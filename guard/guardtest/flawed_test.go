@@ -54,6 +54,21 @@ func (s trusting) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard
 	return s.Store.Save(ctx, l, v)
 }
 
+// badLister lists jobs with one flaw.
+type badLister struct {
+	*memstore.Store
+	flaw string
+}
+
+func (s badLister) ListJobs(ctx context.Context, each func(string, guard.Saved) bool) error {
+	if s.flaw == "uncancelled" {
+		ctx = context.WithoutCancel(ctx)
+	}
+	return s.ListSaved(ctx, func(name string, v guard.Saved) bool {
+		return s.flaw == "incomplete" && len(v.Value) > 1000 || each(name, v) || s.flaw == "unstoppable"
+	})
+}
+
 // watching refuses a name that it has not seen before.
 type watching struct {
 	guard.Store
@@ -76,6 +91,8 @@ func withFlaw(flaw string) guardtest.Config {
 		c.New = func(*testing.T) guard.Store {
 			return guard.Stack(trusting{memstore.New()}, func(next guard.Store) guard.Store { return far{Store: next} })
 		}
+	case "incomplete", "unstoppable", "uncancelled":
+		c.New = func(*testing.T) guard.Store { return badLister{memstore.New(), flaw} }
 	case "watching":
 		c.Join = func(_ *testing.T, first guard.Store) guard.Store { return &watching{Store: first} }
 	}
@@ -97,6 +114,9 @@ func TestAFlawedStoreIsRefused(t *testing.T) {
 		{"caps", "a_long_renewal", "Renew never shortens a lease"},
 		{"caps", "through_an_outage", "is over"},
 		{"trusting", "only_the_exclusive", "another owner"},
+		{"incomplete", "job_records", "every job record is listed"},
+		{"unstoppable", "job_records", "stops when each returns false"},
+		{"uncancelled", "job_records", "ends with its context"},
 		{"watching", "joins_late", "a new process is refused"},
 	} {
 		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$/"+tc.test)

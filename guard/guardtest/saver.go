@@ -258,6 +258,56 @@ func (s *suite) listsSaved() {
 	assert.Equal(s, 1, calls)
 }
 
+func (s *suite) listsJobs() {
+	saver := s.saver()
+	lister, ok := saver.(guard.JobLister)
+	if !ok {
+		s.Skip("the outermost guard.Saver is no guard.JobLister")
+	}
+	values := []string{
+		`{"holdfast_runs":1,"runs":[],"job":{}}`,
+		`{"holdfast_runs":1,"runs":[{"error":"` + strings.Repeat("é", 3000) + `..."}],"job":{"schedules":[]}}`,
+	}
+	jobs := len(values)
+	for range 4 {
+		values = append(values, `{"holdfast_runs":1,"runs":[]}`, `{"job":{}}`, "1")
+	}
+	want := map[string]guard.Saved{}
+	for i, value := range values {
+		r := s.request()
+		r.Name, r.TTL = r.Name+"/"+strconv.Itoa(i%jobs)+"/"+strconv.Itoa(i), 10*longTTL // This mixes the jobs with the rest.
+		l := s.acquire(r)
+		v := nthWrite(l, 1, value)
+		if i < jobs {
+			v.Keep = 10 * 365 * 24 * time.Hour
+			want[r.Name] = v
+			defer func() { // The server may outlive the test.
+				s.save(l, nthWrite(l, 2, ""))
+				assert.NoError(s, s.Release(s.Context(), l))
+			}()
+		}
+		_, err := saver.Save(s.Context(), l, v)
+		require.NoError(s, err)
+		if i >= jobs {
+			require.NoError(s, s.Release(s.Context(), l))
+		}
+	}
+	found := map[string]guard.Saved{}
+	require.NoError(s, lister.ListJobs(s.Context(), func(name string, v guard.Saved) bool { found[name] = v; return true }))
+	for name, v := range want {
+		require.Contains(s, found, name, "every job record is listed")
+		s.sameSaved(v, found[name])
+	}
+	calls := 0
+	require.NoError(s, lister.ListJobs(s.Context(), func(string, guard.Saved) bool { calls++; return false }))
+	assert.Equal(s, 1, calls, "ListJobs stops when each returns false")
+
+	cause := errors.New("gone")
+	ctx, cancel := context.WithCancelCause(s.Context())
+	cancel(cause)
+	require.ErrorIs(s, lister.ListJobs(ctx, func(string, guard.Saved) bool { return true }), cause, "ListJobs ends with its context")
+}
+
 func (s *suite) savesNothingAfterCancel() {
 	saver, l := s.saver(), s.acquire(s.request())
 	cause := errors.New("gone")

@@ -10,15 +10,23 @@ import (
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-// List returns the [Status] of every job in the store, ordered by name. It reads all saved values in
-// small steps, and leaves out those of [guard.OncePer] and [guard.Save].
+// List returns the [Status] of every job in the store, ordered by name. It leaves out the values of
+// [guard.OncePer] and [guard.Save].
+//
+// If the store's outermost [guard.Saver] is a [guard.JobLister], as those of this project's servers
+// are, the server picks out the job records. That still takes longer the more values it has.
+// Otherwise List reads all saved values. Either way it proceeds in small steps.
 func List(ctx context.Context, store guard.Store) ([]Info, error) {
 	saver, ok := guard.As[guard.Saver](store)
 	if !ok {
 		return nil, fmt.Errorf("%w: jobs need a store that is a guard.Saver", guard.ErrUnsupported)
 	}
+	list := saver.ListSaved
+	if lister, ok := saver.(guard.JobLister); ok { // guard.As would bypass a layer that renames or encrypts.
+		list = lister.ListJobs
+	}
 	found := map[string]guard.Saved{}
-	err := saver.ListSaved(ctx, func(name string, saved guard.Saved) bool {
+	err := list(ctx, func(name string, saved guard.Saved) bool {
 		if stored, _ := runs.Parse(saved.Value); stored.Job != nil {
 			found[name] = saved
 		}

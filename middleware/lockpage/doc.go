@@ -41,6 +41,6 @@
 //
 // A call costs an allocation and about half a microsecond. 10,000 locks take 7 MB besides
 // their names; then one that was idle for long is forgotten. The store is asked only while
-// somebody looks at the page. Finding jobs reads all saved values: every 5 seconds in a small
-// store, and every 1 to 5 minutes with 10,000 jobs. All viewers share that scan.
+// somebody looks at the page. To find jobs, job.List has the store search its saved values: every
+// 5 seconds in a small store, and every 1 to 5 minutes with 10,000 jobs. All viewers share that scan.
 package lockpage

@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/job"
 )
 
-// A scan reads every saved value, so the pause after it grows with what it has cost.
+// A scan makes the server look at every saved value, so the pause after it grows with what it has cost.
 const (
 	minJobPause    = 5 * time.Second
 	maxJobPause    = 5 * time.Minute
@@ -165,6 +165,7 @@ func (p *Page) oneJob(ctx context.Context, name string) *jobEntry {
 }
 
 // oneValue narrows job.List to one name. job.Status would need a Guard, which the page does not have.
+// It must not be a guard.JobLister, or job.List would bypass its ListSaved.
 type oneValue struct {
 	guard.Store
 	guard.Saver

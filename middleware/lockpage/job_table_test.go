@@ -157,3 +157,21 @@ func TestAStoreWithoutJobsHasNoTable(t *testing.T) {
 		}
 	})
 }
+
+// jobLister lists its jobs, although the ListSaved of the test fails.
+type jobLister struct{ listing }
+
+func (l jobLister) ListJobs(ctx context.Context, each func(string, guard.Saved) bool) error {
+	return l.Store.ListSaved(ctx, each)
+}
+
+func TestAJobListerFillsTheTableButNotTheHistoryOfOneJob(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memstore.New()
+		runHourly(t, store, "backup", nil)
+		runHourly(t, store, "report", errors.New("disk full"))
+		page := lockpage.New(lockpage.Store(jobLister{listing{store, func(func(string, guard.Saved) bool) error { return guard.ErrUnavailable }}}))
+		assert.Contains(t, read(t, page, ""), "backup")
+		assert.Contains(t, read(t, page, "name=report"), "| 10 s | disk full |")
+	})
+}
