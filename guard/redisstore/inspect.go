@@ -185,15 +185,22 @@ const (
 // List implements [guard.Inspector]. A name that is held by several is there once for each. It
 // looks at all keys of the server, a thousand at a time, and needs the right to run SCAN.
 func (s *Store) List(ctx context.Context, each func(guard.State) bool) error {
-	return walk(ctx, s, "}",
+	return walk(ctx, s, scanKeys, "}",
 		func(name string) (view, error) { return s.look(ctx, name, "", false) },
 		func(_ string, v view) bool {
 			return !slices.ContainsFunc(v.holders, func(h seen) bool { return !each(h.State) })
 		})
 }
 
-// walk reads every name that has a key with the given end, until each returns false.
-func walk[T any](ctx context.Context, s *Store, end string, read func(name string) (T, error), each func(name string, v T) bool) error {
+// scanner is one step of a SCAN for the keys that match a pattern.
+type scanner func(ctx context.Context, server redis.UniversalClient, match string, cursor uint64) (keys []string, next uint64, err error)
+
+func scanKeys(ctx context.Context, server redis.UniversalClient, match string, cursor uint64) (keys []string, next uint64, err error) {
+	return server.Scan(ctx, cursor, match, scanStep).Result()
+}
+
+// walk reads every name for which step finds a key with the given end, until each returns false.
+func walk[T any](ctx context.Context, s *Store, step scanner, end string, read func(name string) (T, error), each func(name string, v T) bool) error {
 	servers := []redis.UniversalClient{s.rdb}
 	if cluster, is := s.rdb.(*redis.ClusterClient); is {
 		servers = nil
@@ -212,7 +219,7 @@ func walk[T any](ctx context.Context, s *Store, end string, read func(name strin
 		for cursor, more := uint64(0), true; more; more = cursor != 0 {
 			var names []string
 			var err error
-			if names, cursor, err = s.scan(ctx, server, end, cursor); err != nil {
+			if names, cursor, err = s.scan(ctx, server, step, end, cursor); err != nil {
 				return err
 			}
 			found, err := readAll(names, read)
@@ -230,18 +237,26 @@ func walk[T any](ctx context.Context, s *Store, end string, read func(name strin
 }
 
 // scan returns the names among the next keys.
-func (e *engine) scan(ctx context.Context, server redis.UniversalClient, end string, cursor uint64) (names []string, next uint64, err error) {
+func (e *engine) scan(ctx context.Context, server redis.UniversalClient, step scanner, end string, cursor uint64) (names []string, next uint64, err error) {
 	if ctx.Err() != nil {
 		return nil, 0, context.Cause(ctx)
 	}
 	open := e.prefix + "lock:{"
 	match := strings.NewReplacer(`\`, `\\`, "[", `\[`).Replace(open) + "*" + end // "*" and "?" match themselves, too
-	answer := make(chan *redis.ScanCmd, 1)
-	go func() { answer <- server.Scan(ctx, cursor, match, scanStep) }() // go-redis may not give up a read when ctx ends
+	type page struct {
+		keys []string
+		next uint64
+		err  error
+	}
+	answer := make(chan page, 1)
+	go func() { // go-redis may not give up a read when ctx ends.
+		keys, next, err := step(ctx, server, match, cursor)
+		answer <- page{keys, next, err}
+	}()
 	var keys []string
 	select {
-	case cmd := <-answer:
-		keys, next, err = cmd.Result()
+	case p := <-answer:
+		keys, next, err = p.keys, p.next, p.err
 	case <-ctx.Done():
 		return nil, 0, context.Cause(ctx)
 	}

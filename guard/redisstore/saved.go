@@ -60,7 +60,11 @@ func (s *Store) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) {
 
 // ListSaved implements [guard.Saver]. Like [Store.List] it needs the right to run SCAN.
 func (s *Store) ListSaved(ctx context.Context, each func(name string, v guard.Saved) bool) error {
-	return walk(ctx, s, savedEnd,
+	return s.listSaved(ctx, scanKeys, each)
+}
+
+func (s *Store) listSaved(ctx context.Context, step scanner, each func(name string, v guard.Saved) bool) error {
+	return walk(ctx, s, step, savedEnd,
 		func(name string) (guard.Saved, error) {
 			return s.Load(ctx, guard.Lease{Request: guard.Request{Name: name}})
 		},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 // Save implements [guard.Saver]. It checks the lease before it writes, since a value that a former
@@ -45,6 +46,22 @@ func (q *quorum) ListSaved(ctx context.Context, each func(name string, v guard.S
 		func(name string) (bool, error) {
 			v, err := q.loadNewest(ctx, name)
 			return v.Value == "" || each(name, v), err
+		})
+}
+
+// ListJobs implements [guard.JobLister]. Only the names of job records are read on all nodes.
+func (q *quorum) ListJobs(ctx context.Context, each func(name string, v guard.Saved) bool) error {
+	return eachName(ctx, q,
+		func(s guard.Saver, found func(string) bool) error {
+			list := s.ListSaved
+			if lister, ok := s.(guard.JobLister); ok { // guard.As would bypass a layer around the node.
+				list = lister.ListJobs
+			}
+			return list(ctx, func(name string, v guard.Saved) bool { return !runs.IsJob(v.Value) || found(name) })
+		},
+		func(name string) (bool, error) {
+			v, err := q.loadNewest(ctx, name)
+			return !runs.IsJob(v.Value) || each(name, v), err
 		})
 }
 
