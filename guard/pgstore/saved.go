@@ -8,9 +8,13 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-var _ guard.Saver = (*Store)(nil)
+var (
+	_ guard.Saver     = (*Store)(nil)
+	_ guard.JobLister = (*Store)(nil)
+)
 
 const saveCall = `holdfast_save(a->>0, a->>1, (a->>2)::boolean, (a->>3)::bigint, (a->>4)::bigint, (a->>5)::bigint, (a->>6)::bigint, a->>7)`
 
@@ -49,9 +53,26 @@ func (s *Store) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) {
 
 // ListSaved implements [guard.Saver].
 func (s *Store) ListSaved(ctx context.Context, each func(name string, v guard.Saved) bool) error {
+	return s.listPages(ctx, "SELECT * FROM "+s.qualified("holdfast_saved")+" WHERE name > $1", each)
+}
+
+// jobRows selects the job records among the next 1000 names, so that no statement reads a whole table.
+// The last of those names is always returned, without a value unless it is a job's, to continue from.
+// Of a large value, substr fetches only the beginning.
+const jobRows = `SELECT name, token, count, expires, forget, CASE WHEN job THEN value ELSE '' END AS value FROM (` +
+	`SELECT *, substr(value, 1, %d) = '%s' AND strpos(value, '%s') > 0 AS job, lead(name) OVER (ORDER BY name) IS NULL AS final ` +
+	`FROM (SELECT * FROM %s WHERE name > $1 ORDER BY name LIMIT 1000) names) marked WHERE job OR final`
+
+// ListJobs implements [guard.JobLister]. The server looks at all saved values, a thousand at a time.
+func (s *Store) ListJobs(ctx context.Context, each func(name string, v guard.Saved) bool) error {
+	return s.listPages(ctx, fmt.Sprintf(jobRows, len(runs.Prefix), runs.Prefix, runs.JobMarker, s.qualified("holdfast_saved")), each)
+}
+
+// listPages repeats a query for rows whose names are above $1, until it returns none.
+func (s *Store) listPages(ctx context.Context, query string, each func(name string, v guard.Saved) bool) error {
 	for last := ""; ; {
 		// A page has about 3 MiB if all values are of the largest size.
-		rows, now, err := s.savedRows(ctx, "(SELECT * FROM "+s.qualified("holdfast_saved")+" WHERE name > $1 ORDER BY name LIMIT 50)", last)
+		rows, now, err := s.savedRows(ctx, "("+query+" ORDER BY name LIMIT 50)", last)
 		if err != nil || len(rows) == 0 {
 			return err
 		}
