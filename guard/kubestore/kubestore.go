@@ -34,7 +34,7 @@ import (
 type locks = cas.Store
 
 // Store keeps locks in the Leases of one namespace. It is a [guard.Store], [guard.Inspector],
-// [guard.Saver] and [guard.Checker]. All methods may be called concurrently.
+// [guard.Saver], [guard.JobLister] and [guard.Checker]. All methods may be called concurrently.
 type Store struct {
 	*locks
 	leases *leases

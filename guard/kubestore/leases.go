@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -98,10 +99,38 @@ func (k *leases) list(ctx context.Context, selector, cursor string) (page list, 
 	return page, at, err
 }
 
-// Page does not confirm ages, since nothing is decided on a list.
 func (k *leases) Page(ctx context.Context, cursor string) (rows []cas.Row, next string, err error) {
-	page, at, err := k.list(ctx, discardLabel, cursor)
-	if err == nil && cursor == "" && len(page.Items) == 0 { // The list of a misspelled namespace is empty too.
+	return k.page(ctx, discardLabel, cursor)
+}
+
+const (
+	// jobHorizon separates job records, which are kept for ten years after each write, from the
+	// responses of httpguard.Idempotent, which are kept for a year at most.
+	jobHorizon = 3 * 365 * 24 * time.Hour
+
+	adopted = discardLabel + "=" + never // The label of these Leases does not show how long their values last.
+)
+
+// JobPage lists the Leases that last beyond jobHorizon, and then the adopted ones. Its cursor holds
+// the selector too, which must stay the same for all pages of a list.
+func (k *leases) JobPage(ctx context.Context, cursor string) (rows []cas.Row, next string, err error) {
+	selector, cursor, _ := strings.Cut(cursor, " ")
+	if selector == "" {
+		selector = fmt.Sprint(discardLabel, ">", time.Now().Add(jobHorizon).Unix())
+	}
+	switch rows, next, err = k.page(ctx, selector, cursor); {
+	case next != "":
+		next = selector + " " + next
+	case selector != adopted:
+		next = adopted
+	}
+	return rows, next, err
+}
+
+// page does not confirm ages, since nothing is decided on a list.
+func (k *leases) page(ctx context.Context, selector, cursor string) (rows []cas.Row, next string, err error) {
+	page, at, err := k.list(ctx, selector, cursor)
+	if err == nil && cursor == "" && selector != adopted && len(page.Items) == 0 { // The list of a misspelled namespace is empty too.
 		_, err := k.do(ctx, http.MethodGet, "/api/v1/namespaces/"+k.namespace, nil, nil)
 		if status := statusOf(err); status.code == http.StatusNotFound && status.Details.Kind == "namespaces" {
 			return nil, "", cas.Permanent(err)

@@ -40,8 +40,8 @@ func Schema() string {
 
 type locks = cas.Store
 
-// Store keeps locks in one database. It is a [guard.Store], [guard.Inspector], [guard.Saver] and
-// [guard.Checker]. All methods may be called concurrently.
+// Store keeps locks in one database. It is a [guard.Store], [guard.Inspector], [guard.Saver],
+// [guard.JobLister] and [guard.Checker]. All methods may be called concurrently.
 type Store struct {
 	*locks
 	table   table

@@ -5,17 +5,20 @@ import (
 	"context"
 	"crypto/rand"
 	"database/sql"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 const (
 	now      = `TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))` // in any time zone
 	pageSize = 128
+	jobStep  = 1000 // the rows that one statement searches for job records
 
 	// selectRows yields one row even if nothing matches, for the time and the server's state.
 	// Each use has a LIMIT, which overrides sql_select_limit.
@@ -41,7 +44,36 @@ func (t table) Read(ctx context.Context, name string) (row cas.Row, err error) {
 }
 
 func (t table) Page(ctx context.Context, after string) (page []cas.Row, next string, err error) {
-	query := fmt.Sprintf(selectRows+`(SELECT * FROM holdfast WHERE name > X'%x' ORDER BY name LIMIT %d) page ON TRUE LIMIT %[2]d`, after, pageSize)
+	return t.pageWhere(ctx, fmt.Sprintf(`name > X'%x'`, after))
+}
+
+// holdsJob is the condition for a row with a job record. A saved value is stored in base64 between
+// two quotes. The server decodes it only if its first 15 bytes, a whole number of base64 groups, fit.
+func holdsJob() string {
+	const field = `"saved":{"value":"`
+	start := field + base64.StdEncoding.EncodeToString([]byte(runs.Prefix[:len(runs.Prefix)/3*3]))
+	return fmt.Sprintf(`LOCATE(X'%x', record) AND LOCATE(X'%x', FROM_BASE64(SUBSTRING_INDEX(SUBSTRING_INDEX(record, X'%x', -1), X'22', 1)))`,
+		start, runs.JobMarker, field)
+}
+
+// JobPage finds the end of its step first, so that no statement reads a whole table.
+func (t table) JobPage(ctx context.Context, after string) (page []cas.Row, next string, err error) {
+	var last []byte
+	query := fmt.Sprintf(`SELECT MAX(name) FROM (SELECT name FROM holdfast WHERE name > X'%x' ORDER BY name LIMIT %d) step LIMIT 1`, after, jobStep)
+	if err := t.query(ctx, query, func(rows *sql.Rows) error { return rows.Scan(&last) }); err != nil {
+		return nil, "", err
+	}
+	// This runs even without a name left, since it is what detects a replica.
+	page, next, err = t.pageWhere(ctx, fmt.Sprintf(`name > X'%x' AND name <= X'%x' AND %s`, after, last, holdsJob()))
+	if len(page) < pageSize {
+		next = string(last)
+	}
+	return page, next, err
+}
+
+// pageWhere returns the first rows that meet a condition, and the last of their names.
+func (t table) pageWhere(ctx context.Context, condition string) (page []cas.Row, next string, err error) {
+	query := fmt.Sprintf(selectRows+`(SELECT * FROM holdfast WHERE %s ORDER BY name LIMIT %d) page ON TRUE LIMIT %[2]d`, condition, pageSize)
 	err = t.query(ctx, query, func(rows *sql.Rows) error {
 		row, err := scan(rows, "")
 		if row.Record == nil {

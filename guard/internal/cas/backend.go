@@ -66,6 +66,12 @@ type Watcher interface {
 	Watch(ctx context.Context, name string, each func(Row)) error
 }
 
+// JobPager is a Backend whose server can select job records. Otherwise all rows are read to find them.
+type JobPager interface {
+	// JobPage is like Page, but may leave out rows without a job record. A page may be empty.
+	JobPage(ctx context.Context, cursor string) (rows []Row, next string, err error)
+}
+
 // Permanent marks an error that stays until somebody acts, such as a wrong password.
 func Permanent(err error) error { return permanentError{err} }
 

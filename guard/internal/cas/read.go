@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 const callLimit = 10 * time.Second
@@ -101,7 +102,7 @@ func (s *Store) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) {
 
 // List implements [guard.Inspector].
 func (s *Store) List(ctx context.Context, each func(guard.State) bool) error {
-	return s.scanUntil(ctx, func(row Row) bool {
+	return s.scanUntil(ctx, s.backend.Page, func(row Row) bool {
 		holders, _ := row.Inspect(row.Now)
 		return slices.ContainsFunc(holders, func(h guard.State) bool { return !each(h) })
 	})
@@ -109,17 +110,29 @@ func (s *Store) List(ctx context.Context, each func(guard.State) bool) error {
 
 // ListSaved implements [guard.Saver].
 func (s *Store) ListSaved(ctx context.Context, each func(name string, v guard.Saved) bool) error {
-	return s.scanUntil(ctx, func(row Row) bool {
+	return s.scanUntil(ctx, s.backend.Page, func(row Row) bool {
 		v := row.Load(row.Now)
 		return v.Value != "" && !each(row.Name, v)
 	})
 }
 
-func (s *Store) scanUntil(ctx context.Context, stop func(Row) bool) error {
+// ListJobs implements [guard.JobLister].
+func (s *Store) ListJobs(ctx context.Context, each func(name string, v guard.Saved) bool) error {
+	page := s.backend.Page
+	if pager, ok := s.backend.(JobPager); ok {
+		page = pager.JobPage
+	}
+	return s.scanUntil(ctx, page, func(row Row) bool {
+		v := row.Load(row.Now)
+		return runs.IsJob(v.Value) && !each(row.Name, v)
+	})
+}
+
+func (s *Store) scanUntil(ctx context.Context, page func(context.Context, string) ([]Row, string, error), stop func(Row) bool) error {
 	for cursor := ""; ; {
 		var rows []Row
 		err := s.request(ctx, func(ctx context.Context) (err error) {
-			rows, cursor, err = s.backend.Page(ctx, cursor)
+			rows, cursor, err = page(ctx, cursor)
 			return err
 		})
 		if err != nil {
