@@ -69,10 +69,11 @@ func (s *Store) List(ctx context.Context, each func(guard.State) bool) error {
 }
 
 // page returns the next keys that have prefix.
-func (s *Store) page(ctx context.Context, prefix, from string, size int64) (answer, error) {
+func (s *Store) page(ctx context.Context, prefix, from string, size int64, opts ...clientv3.OpOption) (answer, error) {
 	ctx, cancel := limit(ctx)
 	defer cancel()
-	return s.ask(ctx, nil, clientv3.OpGet(from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)), clientv3.WithLimit(size)))
+	opts = append(opts, clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)), clientv3.WithLimit(size))
+	return s.ask(ctx, nil, clientv3.OpGet(from, opts...))
 }
 
 // Break implements [guard.Inspector].

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 var _ guard.Saver = (*Store)(nil)
@@ -24,6 +25,10 @@ type saved struct {
 	revision int64
 	leaseID  clientv3.LeaseID
 	value    string
+
+	// NoJob must be the first field: it makes the content sort before that of job records and of
+	// older releases, and etcd can compare contents; see noJob.
+	NoJob bool `json:",omitempty"`
 
 	guard.Version
 	Until     time.Time // The value ends here. The version lasts as long as the key.
@@ -99,7 +104,7 @@ func (s *Store) replace(ctx context.Context, g *grant, proof []clientv3.Cmp, old
 		return false, err
 	}
 	key := savedPrefix + g.name
-	header := encode(saved{Version: v.Version, Until: time.Now().Add(v.Keep), LeaseEnds: after.ends})
+	header := encode(saved{NoJob: !runs.IsJob(v.Value), Version: v.Version, Until: time.Now().Add(v.Keep), LeaseEnds: after.ends})
 	when := append([]clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(key), "=", old.revision)}, proof...)
 	a, err := s.ask(ctx, when, clientv3.OpGet(key, clientv3.WithCountOnly()), clientv3.OpPut(key, header+"\n"+v.Value, clientv3.WithLease(after.id)))
 	if after.id == before.id {
