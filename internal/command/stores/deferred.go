@@ -27,6 +27,7 @@ type Backend interface {
 	guard.Store
 	guard.Inspector
 	guard.Saver
+	guard.JobLister
 	guard.Checker
 }
 
@@ -167,6 +168,15 @@ func (d *Deferred) ListSaved(ctx context.Context, each func(string, guard.Saved)
 		return err
 	}
 	return s.ListSaved(ctx, each)
+}
+
+// ListJobs implements [guard.JobLister]. Like List it uses no interim store.
+func (d *Deferred) ListJobs(ctx context.Context, each func(string, guard.Saved) bool) error {
+	s, err := d.complete(ctx)
+	if err != nil {
+		return err
+	}
+	return s.ListJobs(ctx, each)
 }
 
 // Diagnose implements [guard.Checker].

@@ -11,6 +11,8 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
 )
 
 // No test in this file connects to anything.
@@ -49,6 +51,16 @@ func TestWrongURLsNameTheirCause(t *testing.T) {
 			assert.ErrorContains(t, err, says, u)
 			assert.NotContains(t, fmt.Sprint(err), "hush", u)
 		}
+	}
+}
+
+func TestNoWrapperHidesListJobs(t *testing.T) {
+	for _, list := range []string{"redis://a", "redis://a,redis://b,redis://c", "postgres://u@a/db", "mysql://u@a/db", "kubernetes://a/ns"} {
+		s, err := Open(Config{URLs: splitURLs(list)})
+		require.NoError(t, err, list)
+		saver, _ := guard.As[guard.Saver](s.Locks)
+		assert.Implements(t, (*guard.JobLister)(nil), saver, list)
+		s.Close()
 	}
 }
 
