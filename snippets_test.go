@@ -46,7 +46,7 @@ func TestGoSnippetsCompile(t *testing.T) {
 			case kind == "go old":
 				assert.Equal(t, "docs/upgrading.md", page, "only the upgrade guide shows code for an old release")
 			default:
-				assert.Contains(t, []string{"sh", "sql", "text", "json", "diff", "mermaid"}, kind, position)
+				assert.Contains(t, []string{"sh", "sql", "text", "json", "yaml", "diff", "mermaid"}, kind, position)
 			}
 		}
 	}

@@ -67,7 +67,7 @@ func (s scenario) operatesJob() {
 		return
 	}
 	require.NoError(s, err)
-	schedule, late := dueOnce{info.Time.Add(-time.Second)}, job.CatchUp(time.Hour)
+	schedule, late := dueOnce{info.Time.Add(time.Second)}, job.CatchUp(time.Hour)
 	var got time.Time
 	note := func(_ context.Context, due time.Time) error { got = due; return nil }
 	_, err = job.RunDue(s.ctx, s.replica().lock, schedule, func(context.Context, time.Time) error {

@@ -15,11 +15,11 @@ import (
 
 var _ guard.JobLister = (*Store)(nil)
 
-var errScanRefused = errors.New("redisstore: the server refuses to scan in a script")
+var errScanRefused = errors.New("redisstore: a script cannot scan all keys of the server")
 
 // ListJobs implements [guard.JobLister]. A script looks at all keys of the server, a thousand at a
-// time, and needs the right to run SCAN. If the server refuses the script, ListJobs reads all values
-// as [Store.ListSaved] does.
+// time, and needs the right to run SCAN. If the server refuses the script, or shows it only some of
+// the keys, ListJobs reads all values as [Store.ListSaved] does.
 func (s *Store) ListJobs(ctx context.Context, each func(name string, v guard.Saved) bool) error {
 	ifJob := func(name string, v guard.Saved) bool { return !runs.IsJob(v.Value) || each(name, v) }
 	err := s.listSaved(ctx, scanJobs, ifJob)
@@ -42,11 +42,26 @@ func scanJobs(ctx context.Context, server redis.UniversalClient, match string, c
 		return nil, 0, errScanRefused
 	case err != nil:
 		return nil, 0, err
-	case len(reply) == 0:
+	case len(reply) < 2:
 		return nil, 0, errNoAnswer
 	}
-	if next, err = strconv.ParseUint(reply[0], 10, 64); err != nil {
-		return nil, 0, fmt.Errorf("redisstore: reply %.80q is not a cursor", reply[0])
+	next, err = strconv.ParseUint(reply[0], 10, 64)
+	previous, badPrevious := strconv.ParseUint(reply[1], 10, 64)
+	if err != nil || badPrevious != nil {
+		return nil, 0, fmt.Errorf("redisstore: reply %.80q has no cursors", reply[:2])
 	}
-	return reply[1:], next, nil
+	if next == 0 {
+		err = confirmEnd(ctx, server, previous)
+	}
+	return reply[2:], next, err
+}
+
+// confirmEnd repeats the script's last SCAN outside it, with twice its COUNT and a pattern that
+// matches none of our keys. A proxy may pass the script to one shard, but its own SCAN goes on to the next.
+func confirmEnd(ctx context.Context, server redis.UniversalClient, cursor uint64) error {
+	_, next, err := server.Scan(ctx, cursor, "|", 200).Result()
+	if err == nil && next != 0 {
+		return errScanRefused
+	}
+	return err
 }

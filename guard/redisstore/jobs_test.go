@@ -1,6 +1,7 @@
 package redisstore_test
 
 import (
+	"context"
 	"strconv"
 	"strings"
 	"testing"
@@ -95,6 +96,34 @@ func TestJobsAreListedWhereTheScriptIsRestricted(t *testing.T) {
 			m.Check(t, newStore(t, rdb), 1_000_000)
 		})
 	}
+}
+
+// otherShard sends the scripts that name no key to another server, as a sharding proxy may.
+type otherShard struct{ rdb *redis.Client }
+
+func (otherShard) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (otherShard) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (o otherShard) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		if strings.HasPrefix(cmd.Name(), "eval") && cmd.Args()[2] == 0 {
+			return o.rdb.Process(ctx, cmd)
+		}
+		return next(ctx, cmd)
+	}
+}
+
+func TestJobsAreListedWhereTheScriptSeesOneShard(t *testing.T) {
+	t.Parallel()
+	rdb := redistest.Start(t).Client(t)
+	rdb.AddHook(otherShard{redistest.Start(t).Client(t)})
+	fill(t, rdb, "", 500, 0)
+	jobs, err := job.List(t.Context(), newStore(t, rdb))
+	require.NoError(t, err)
+	assert.Len(t, jobs, listtest.Jobs)
 }
 
 func TestListingJobsWithoutScanNamesTheMissingRight(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 )
 
 // IsRecord reports whether a saved value is a record, without decoding it.
-func IsRecord(value string) bool { return strings.HasPrefix(value, `{"holdfast_runs":`) }
+func IsRecord(value string) bool { return strings.HasPrefix(value, Prefix) }
 
 type keeperKey struct{}
 

@@ -31,7 +31,7 @@ func tellOne(s *snapshot, l *seen) story {
 		about := tellJob(s.jobs.one, s.now)
 		st.Do = append(st.Do, s.forget(s.jobs.one)...)
 		st.Facts, st.Bars = about.Facts, nil // The history of runs replaces that of calls.
-		if about.Alert || s.hidden {         // The holder of a hidden name is not known.
+		if about.Says != "" || s.hidden {    // The holder of a hidden name is not known.
 			st.Alert, st.Says, st.Lead = about.Alert, about.Says, about.Lead
 		}
 	}
