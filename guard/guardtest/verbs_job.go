@@ -69,7 +69,7 @@ func (s scenario) operatesJob() {
 	require.NoError(s, err)
 	schedule, late := dueOnce{info.Time.Add(time.Second)}, job.CatchUp(time.Hour)
 	var got time.Time
-	note := func(_ context.Context, due time.Time) error { got = due; return nil }
+	note := func(ctx context.Context, due time.Time) error { got = due; return ctx.Err() }
 	_, err = job.RunDue(s.ctx, s.replica().lock, schedule, func(context.Context, time.Time) error {
 		ran, err := job.RunDue(s.ctx, operator, schedule, note, late)
 		assert.NoError(s, err)

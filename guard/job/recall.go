@@ -20,11 +20,11 @@ type memory struct {
 }
 
 // remember keeps the facts that recall may have to write back.
-func (p *policy) remember(r record) {
-	p.known.seen, p.known.last, p.known.job = true, r.Outcome(), *r.Job
-	p.known.job.Cursors = nil
-	if own := r.cursor(p.calendar.id); own != nil {
-		p.known.after = own.After
+func (r *replica) remember(rec record) {
+	r.known.seen, r.known.last, r.known.job = true, rec.Outcome(), *rec.Job
+	r.known.job.Cursors = nil
+	if own := rec.cursor(r.calendar.id); own != nil {
+		r.known.after = own.After
 	}
 }
 
