@@ -3,6 +3,8 @@ package guard
 import (
 	"context"
 	"time"
+
+	"github.com/holdfast-go/holdfast/fence"
 )
 
 // This file has what a verb outside this package, such as job.Run, needs beside Do and Save.
@@ -64,6 +66,19 @@ func LoadSaved(ctx context.Context, n Name) (Saved, error) {
 	saved, err := load(ctx, n)
 	enclosing(ctx).noteInner(n.guard.keyOf("Load", n.name), began, err)
 	return saved, err
+}
+
+// Break ends the lease or cool-down of n that has the token, as [Inspector.Break] does. It tries an
+// unreachable store for 30 s, and returns [ErrUnsupported] if the store is no Inspector.
+func Break(ctx context.Context, n Name, token fence.Token) error {
+	if err := n.check(); err != nil {
+		return err
+	}
+	inspector, ok := As[Inspector](n.guard.store)
+	if !ok {
+		return errNoInspector
+	}
+	return n.guard.insist(ctx, n.name, func(ctx context.Context) error { return inspector.Break(ctx, n.name, token) })
 }
 
 // ReadOnly returns a context under which [Save] and [Delete] of n return [ErrInvalid]. Work that

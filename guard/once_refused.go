@@ -46,9 +46,8 @@ func (o *once) refused(ctx context.Context, held State) (skip bool, err error) {
 		skip, outdated = o.judgeUnrecorded(held, h)
 	}
 	o.watched.left = held.RetryIn
-	if inspector, ok := As[Inspector](o.name.guard.store); ok && outdated {
-		// The next acquisition shows whether it has worked.
-		_ = o.name.guard.insist(ctx, o.name.name, func(ctx context.Context) error { return inspector.Break(ctx, o.name.name, held.Token) })
+	if outdated {
+		_ = Break(ctx, o.name, held.Token) // The next acquisition shows whether it has worked.
 	}
 	return skip, nil
 }

@@ -2,6 +2,7 @@ package guardtest
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -91,6 +92,25 @@ func (s scenario) operatesJob() {
 	require.NoError(s, job.Resume(s.ctx, operator))
 	_, err = job.RunDue(s.ctx, operator, schedule, note, late, job.RequireSuccess())
 	require.NoError(s, err)
+}
+
+func (s scenario) movesFromOncePer() {
+	if _, ok := s.findSaver(); !ok {
+		return // Package job refuses such a store, which repeatsJob checks.
+	}
+	n := s.replica().lock
+	_, err := guard.OncePer(s.ctx, n, time.Hour, func(context.Context) error { return assert.AnError })
+	require.ErrorIs(s, err, assert.AnError)
+	if err := guard.Break(s.ctx, n, 1); errors.Is(err, guard.ErrUnsupported) {
+		return
+	}
+	info, err := job.Status(s.ctx, n)
+	require.NoError(s, err)
+	// The last run stands for the due times of the next 10 s, which is how early a caller may be.
+	schedule := dueOnce{info.Runs[0].Began.Add(11 * time.Second)}
+	ctx, stop := context.WithCancel(s.ctx)
+	defer stop()
+	require.ErrorIs(s, job.Run(ctx, n, schedule, func(context.Context, time.Time) error { stop(); return nil }), context.Canceled)
 }
 
 // awaitSuccess returns when a run of the job is recorded as succeeded, or ctx ends.

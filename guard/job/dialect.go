@@ -26,35 +26,34 @@ func (c crontab) warnOfDialect() {
 	if strings.ContainsAny(fields[2][:1]+fields[4][:1], "*?") {
 		spec.Dom |= starBit
 	}
-	for day := 1; day <= 31; day++ {
-		for weekday := range 7 {
-			if c.matches(day, weekday) != linux.matches(day, weekday) {
-				slog.Warn("the cron of Linux reads this schedule differently", "cron", c.text, "here", c.reading(), "linux", linux.reading())
-				return
-			}
+	if linux.needsBothDays() == c.needsBothDays() {
+		return
+	}
+	// Weekdays and dates repeat after 28 years.
+	now := time.Now().In(c.zone)
+	for day := time.Date(now.Year(), now.Month(), now.Day(), 12, 0, 0, 0, c.zone); day.Year() <= now.Year()+28; day = day.AddDate(0, 0, 1) {
+		if c.matches(day) != linux.matches(day) {
+			slog.Warn("the cron of Linux reads this schedule differently", "cron", c.text, "here", c.reading(day), "linux", linux.reading(day))
+			return
 		}
 	}
 }
 
 func (c crontab) needsBothDays() bool { return (c.spec.Dom|c.spec.Dow)&starBit != 0 }
 
-func (c crontab) matches(day, weekday int) bool {
-	inMonth, inWeek := c.spec.Dom>>day&1 != 0, c.spec.Dow>>weekday&1 != 0
-	if c.needsBothDays() {
-		return inMonth && inWeek
-	}
-	return inMonth || inWeek
+func (c crontab) matches(day time.Time) bool {
+	inMonth, inWeek := c.spec.Dom>>day.Day()&1 != 0, c.spec.Dow>>day.Weekday()&1 != 0
+	return c.spec.Month>>day.Month()&1 != 0 && (inMonth && inWeek || !c.needsBothDays() && (inMonth || inWeek))
 }
 
-// reading says how the day fields combine, and gives the next three days.
-func (c crontab) reading() string {
-	rule, days := "day of month OR day of week", []string{}
+// reading says how the day fields combine, and what that means for a day on which the readings differ.
+func (c crontab) reading(day time.Time) string {
+	rule, result := "day of month OR day of week", "due"
 	if c.needsBothDays() {
 		rule = "day of month AND day of week"
 	}
-	for due := c.Next(time.Now()); len(days) < 3 && !due.IsZero(); {
-		days = append(days, due.Format("Mon 2006-01-02"))
-		due = c.Next(time.Date(due.Year(), due.Month(), due.Day(), 23, 59, 59, 0, c.zone))
+	if !c.matches(day) {
+		result = "not due"
 	}
-	return fmt.Sprintf("%s, next on %s", rule, strings.Join(days, ", "))
+	return fmt.Sprintf("%s, so %s on %s", rule, result, day.Format("Mon 2006-01-02"))
 }

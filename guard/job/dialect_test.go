@@ -15,12 +15,14 @@ func TestALineThatLinuxReadsDifferentlyGetsAWarning(t *testing.T) {
 	var out bytes.Buffer
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&out) // slog's default logger writes here.
-	const or, and = `"day of month OR day of week, next on `, `"day of month AND day of week, next on `
+	const or, and = `"day of month OR day of week, so due on `, `"day of month AND day of week, so not due on `
 	for expr, want := range map[string]string{
-		"0 3 1-7 * */7":       "here=" + or + `Sat 2000-01-01, Sun 2000-01-02, Mon 2000-01-03" linux=` + and + `Sun 2000-01-02, Sun 2000-02-06, Sun 2000-03-05"`,
-		"0 3 */2 * 1":         "linux=" + and + `Mon 2000-01-03, Mon 2000-01-17, Mon 2000-01-31"`,
-		"0 3 */100,1-7 * MON": "linux=" + and + "Mon 2000-01-03, Mon 2000-02-07",
-		"0 3 1,* * 1":         "linux=" + or + "Sat 2000-01-01, Sun 2000-01-02",
+		"0 3 1-7 * */7":       "here=" + or + `Sat 2000-01-01" linux=` + and + `Sat 2000-01-01"`,
+		"0 3 */2 * 1":         "linux=" + and + "Sat 2000-01-01",
+		"0 3 */2 * */2":       "linux=" + and + "Sun 2000-01-02",
+		"0 3 */100,1-7 3 MON": "linux=" + and + "Wed 2000-03-01",
+		"0 3 1,* * 1":         "here=" + and + `Sat 2000-01-01" linux=` + or,
+		"0 3 1-31 * 0-6,*":    "",
 		"0 3 */2 * *":         "",
 		"0 3 * * */2":         "",
 		"0 3 1-31/2 * 1":      "",

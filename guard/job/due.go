@@ -3,12 +3,10 @@ package job
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 // maxEarly is how long before a due time RunDue assumes that it was called for it.
@@ -54,32 +52,6 @@ func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.C
 	return ran, r.verdict(rec, r.calendar.previous(target))
 }
 
-// ErrNotSucceeded reports under [RequireSuccess] that the newest due time has not succeeded, and that
-// no further attempt is pending.
-var ErrNotSucceeded = errors.New("job: the newest due time has not succeeded")
-
-// verdict returns the error of RequireSuccess for the newest due time, which may be zero.
-func (r *replica) verdict(rec record, due time.Time) error {
-	entry := rec.entryOf(due)
-	if entry == nil || entry.State == runs.Replaced { // It came before this schedule was deployed.
-		entry = rec.standIn(r.calendar, due)
-	} else if rec.succeeded(due) {
-		return nil
-	}
-	at := r.local(due).Format(time.RFC3339Nano)
-	switch {
-	case rec.paused() || due.IsZero():
-		return nil
-	case entry == nil:
-		return fmt.Errorf("%w: %q has no run for %s; a new job runs only if it is less than a minute late, or within its catch-up", ErrNotSucceeded, r.name, at)
-	case entry.State == runs.Succeeded || entry.State == runs.Paused || entry.Missed == 0 && rec.succeeded(entry.Due):
-		return nil
-	case entry.Error == "":
-		return fmt.Errorf("%w: %q due at %s is %s", ErrNotSucceeded, r.name, at, entry.State)
-	}
-	return fmt.Errorf("%w: %q due at %s is %s: %s", ErrNotSucceeded, r.name, at, entry.State, entry.Error)
-}
-
 // intended returns the store's time of the call, or the due time that the caller is a little early for.
 func (r *replica) intended() time.Time {
 	now := r.clock.at(r.since)
@@ -114,7 +86,7 @@ func (r *replica) runUntil(ctx context.Context, target time.Time) (ran bool, run
 		case res.err == nil:
 			var done bool
 			if pause, done = r.remaining(res.record, target); done {
-				return ran, runErr
+				return ran, r.unlessMadeGood(runErr, res.record, target)
 			}
 			progress, r.idle = time.Now().Add(max(0, pause)), false
 			continue
@@ -126,6 +98,8 @@ func (r *replica) runUntil(ctx context.Context, target time.Time) (ran bool, run
 			return true, runErr
 		case held && res.record.running() && !res.record.Last().Manual && !r.requireSuccess && r.alive(res, &watched):
 			return ran, runErr
+		case held && res.record.running() && r.requireSuccess && r.over(res.record, target):
+			return ran, r.unlessMadeGood(runErr, res.record, target)
 		case held && res.record.running():
 			progress = time.Now()
 		case time.Since(progress) >= limit:
@@ -166,7 +140,7 @@ func (r *replica) remaining(rec record, target time.Time) (pause time.Duration, 
 		return next.Sub(now), false
 	}
 	// An operator may pause the job meanwhile, or make the retry needless.
-	return min(retryAt.Sub(now), idleCheck), rec.paused() || retryAt.IsZero() || reached(next, retryAt)
+	return min(retryAt.Sub(now), maxPoll), rec.paused() || retryAt.IsZero() || reached(next, retryAt) || rec.Job.Open.Due.After(target) && r.requireSuccess
 }
 
 // amend takes the lock again to save an outcome that the lease did not last for. Whatever the name's

@@ -32,7 +32,7 @@ func (p policy) join(d *decision) (inherited []runs.Cursor) {
 		}
 		return inherited
 	}
-	after, moved := p.start(d.record), d.record.ofOncePer()
+	after, moved := p.start(d.record), d.record.ofOncePer() && d.record.Last().State == runs.Succeeded
 	first := p.calendar.next(after)
 	own := runs.Cursor{ID: id, Text: p.calendar.text, After: after, Next: first, Polled: p.window > 0}
 	job.Cursors, d.changed = slices.Insert(job.Cursors, 0, own), true

@@ -2,6 +2,8 @@ package job_test
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -116,6 +118,42 @@ func TestAnAbortedCanaryDoesNotHideAnOverdueJob(t *testing.T) {
 	}
 }
 
+func TestAScheduleThatServesTheJobIsTheCurrentOne(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		old := f.run(hourly, succeed)
+		f.call("10m", cronIn(t, "@monthly", "UTC"))
+		f.at("1h30m")
+		old.stop()
+		f.at("2h3m")
+		assert.Equal(t, job.Overdue, f.status().State)
+		assert.Equal(t, "@every 1h0m0s", f.status().Schedule)
+	})
+}
+
+func TestAChangeToARarerScheduleCausesNoExtraRun(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.at("30m")
+		m := f.run(hourly, succeed)
+		f.at("2h10m")
+		m.stop()
+		f.run(cronIn(t, "@monthly", "UTC"), succeed)
+		f.at("10h")
+		assert.Equal(t, []string{"01:00 succeeded 1", "02:00 succeeded 1", "03:00 replaced 1"}, f.history())
+	})
+}
+
+func TestTheOldestOfNineSchedulesLeaves(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		for minute := range 9 {
+			f.run(cronIn(t, fmt.Sprint(minute, " 1 * * *"), "UTC"), succeed).stop()
+		}
+		saved, err := guard.LoadSaved(t.Context(), f.member().name)
+		require.NoError(t, err)
+		assert.Equal(t, 8, strings.Count(saved.Value, `"text"`))
+		assert.NotContains(t, saved.Value, `"0 1 * * *`)
+	})
+}
+
 func TestAScheduleThatHasLeftIsNotOverdueBehindALongRun(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		f.run(cronIn(t, "30 2 * * *", "UTC"), succeed).stop()
@@ -167,6 +205,33 @@ func TestDueTimesCountFromTheLastRunOfOncePer(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTheFirstDueTimeEndsTheCoolDownOfOncePer(t *testing.T) {
+	for result, want := range map[error][]string{nil: {"03:00"}, assert.AnError: {"02:00", "03:00"}} {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			f.at("1h58m")
+			_, err := guard.OncePer(t.Context(), f.member().name, 24*time.Hour, func(context.Context) error { return result })
+			require.ErrorIs(t, err, result)
+			f.run(hourly, succeed)
+			f.at("3h")
+			assert.Equal(t, want, f.called(), "only a run that has succeeded replaces a due time")
+		})
+	}
+}
+
+func TestADeadRunnerOfOncePerIsNotHealthy(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		m := f.member()
+		_, _ = guard.OncePer(t.Context(), m.name, 24*time.Hour, func(context.Context) error {
+			f.at("1s")
+			m.cut.Store(true)
+			f.at("1h")
+			assert.Equal(t, job.Dead, f.status().State)
+			m.cut.Store(false)
+			return nil
+		})
+	})
 }
 
 func TestTheCoolDownOfOncePerBlocksNothingBeforeTheFirstDueTime(t *testing.T) {

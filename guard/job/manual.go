@@ -36,16 +36,18 @@ func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due 
 // due time of the job or is still to be taken by a replica. Otherwise it returns as [RunNow] does.
 func Repeat(ctx context.Context, n guard.Name, due time.Time, fn func(ctx context.Context, due time.Time) error) error {
 	return runByHand(ctx, n, fn, func(r *replica, d *decision) error {
-		rec, due := d.record, due.UTC()
-		if rec.blank {
+		if d.record.blank {
 			return errNoJob(n)
 		}
+		d.settlePause()
+		rec, due := d.record, due.UTC()
 		if due.IsZero() {
-			if due = rec.lastUnfinished(); due.IsZero() {
-				return invalid("every due time in the history of %q has succeeded or was left out on purpose; name the one to repeat", n)
+			var err error
+			if due, err = rec.lastUnfinished(n); err != nil {
+				return err
 			}
 		} else if !rec.passed(due) {
-			return invalid("%s is no due time that %q has run or left out; its status lists them", due.Format(time.RFC3339Nano), n)
+			return invalid("%s is no due time of %q, or one that no replica has taken yet", due.Format(time.RFC3339Nano), n)
 		}
 		d.run, d.repeat, r.calendar.zone = runs.Open{Due: due, Attempts: rec.attempts(due)}, true, rec.zoneOf(due)
 		return nil
@@ -78,21 +80,63 @@ func runByHand(ctx context.Context, n guard.Name, fn func(context.Context, time.
 	return res.runErr
 }
 
-// lastUnfinished returns the due time that Repeat selects by default, or zero.
-func (r record) lastUnfinished() (newest time.Time) {
+// lastUnfinished returns the due time that Repeat selects by default.
+func (r record) lastUnfinished(n guard.Name) (newest time.Time, err error) {
 	for _, run := range r.Runs {
 		if !run.Scheduled() || run.Excused() || !run.Due.After(newest) {
 			continue
 		}
-		due, first := run.Due, run.First()
-		for c := r.calendarOf(due); due.After(first) && r.succeeded(due); {
-			due = latest(first, c.newest(first, due.Add(-1)))
+		due := run.Due
+		c, listed := r.dueTimesOf(run)
+		for listed && due.After(run.First()) && r.succeeded(due) {
+			due = latest(run.First(), c.newest(run.First(), due.Add(-1)))
 		}
-		if !r.succeeded(due) {
-			newest = latest(newest, due)
+		switch {
+		case !r.succeeded(due) && due.After(newest):
+			newest, err = due, nil
+		case !listed && r.successesIn(run) < run.Missed:
+			newest, err = due, invalid("%q has left out %d due times from %s to %s, which only its schedule can list; name the one to repeat",
+				n, run.Missed, run.FirstDue.Format(time.RFC3339Nano), due.Format(time.RFC3339Nano))
 		}
 	}
-	return newest
+	if newest.IsZero() {
+		return newest, invalid("no due time in the last 20 entries of %q is unfinished; name the one to repeat", n)
+	}
+	return newest, err
+}
+
+// successesIn counts the due times within an entry that have succeeded.
+func (r record) successesIn(entry runs.Run) int {
+	found := map[int64]bool{}
+	for _, run := range r.Runs {
+		if run.State == runs.Succeeded && run.Scheduled() && entry.Spans(run.Due) {
+			found[run.Due.UnixNano()] = true
+		}
+	}
+	return len(found)
+}
+
+// dueTimesOf returns a calendar that has the due times of an entry between its first and last. ok is
+// false for a custom schedule. Release 721cc7e stores no text, so a schedule of the record may stand
+// in if it has just as many.
+func (r record) dueTimesOf(entry runs.Run) (c calendar, ok bool) {
+	if entry.Missed <= 2 && !entry.AtLeast {
+		return calendar{schedule: single{}}, true
+	}
+	if c, ok = parseText(entry.Schedule); ok && c.has(entry.FirstDue) && c.has(entry.Due) {
+		return c, true
+	}
+	for _, cursor := range r.Job.Cursors {
+		c = restore(cursor)
+		last := entry.FirstDue
+		for i := 1; i < entry.Missed && !last.IsZero(); i++ {
+			last = c.next(last)
+		}
+		if c.id != "" && c.has(entry.FirstDue) && last.Equal(entry.Due) {
+			return c, true
+		}
+	}
+	return calendar{}, false
 }
 
 // passed reports whether t is a due time that replicas will not begin for the first time any more.
@@ -100,13 +144,16 @@ func (r record) passed(t time.Time) bool {
 	if open := r.Job.Open; open.Attempts == 0 && open.Due.Equal(t) {
 		return false
 	}
-	if entry := r.entryOf(t); entry != nil && (entry.Due.Equal(t) || entry.First().Equal(t)) {
-		return true
+	entry := r.entryOf(t)
+	if entry != nil {
+		if c, listed := r.dueTimesOf(*entry); entry.Due.Equal(t) || entry.First().Equal(t) || listed && c.has(t) {
+			return true
+		}
 	}
 	return slices.ContainsFunc(r.Job.Cursors, func(c runs.Cursor) bool {
 		known := restore(c)
 		if known.id == "" { // Which times a custom schedule has inside an entry is up to the caller.
-			return r.entryOf(t) != nil
+			return entry != nil
 		}
 		return known.has(t) && !t.After(c.After)
 	})
@@ -125,20 +172,22 @@ func (r record) attempts(due time.Time) (n int) {
 	return n
 }
 
-// calendarOf returns a schedule of the record that has the due time. Failing that, it has no other.
-func (r record) calendarOf(due time.Time) calendar {
-	for _, c := range r.Job.Cursors {
-		if known := restore(c); known.id != "" && known.has(due) {
-			return known
-		}
-	}
-	return calendar{schedule: single(due)}
-}
-
 // zoneOf returns the zone in which replicas pass the due time on. The schedule may be gone or
 // custom, or have moved to another zone, and then the stored offset stands for it.
 func (r record) zoneOf(due time.Time) *time.Location {
-	zone, entry := r.calendarOf(due).zone, r.entryOf(due)
+	entry, texts := r.entryOf(due), []string{}
+	if entry != nil {
+		texts = append(texts, entry.Schedule)
+	}
+	for _, c := range r.Job.Cursors {
+		texts = append(texts, c.Text)
+	}
+	var zone *time.Location
+	for _, text := range texts {
+		if c, ok := parseText(text); zone == nil && ok && c.has(due) {
+			zone = c.zone
+		}
+	}
 	if entry == nil || entry.Offset == offsetOf(entry.Due, zone) {
 		return zone
 	}

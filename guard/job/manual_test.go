@@ -75,6 +75,65 @@ func TestRepeatWorksBackThroughFailedAndMissedDueTimes(t *testing.T) {
 	})
 }
 
+func TestRepeatStepsThroughMissedDueTimesByTheirOwnSchedule(t *testing.T) {
+	for _, next := range []job.Schedule{job.Every(30 * time.Minute), cronIn(t, "30 * * * *", "UTC")} {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			f.call("1h", hourly)
+			f.call("5h", hourly)
+			f.run(next, succeed)
+			f.at("9h")
+			for _, hour := range []string{"04", "03", "02"} {
+				assert.Equal(t, "2000-01-01T"+hour+":00:00Z", f.repeat(time.Time{}, nil))
+			}
+		})
+	}
+}
+
+func TestRepeatSaysThatItCannotListTheDueTimesOfACustomSchedule(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		custom, n := struct{ job.Schedule }{hourly}, f.member().name
+		f.call("1h", custom)
+		f.call("5h", custom)
+		assert.Equal(t, "2000-01-01T04:00:00Z", f.repeat(time.Time{}, nil))
+		for _, hour := range []time.Duration{3, 2} {
+			require.ErrorContains(t, job.Repeat(t.Context(), n, time.Time{}, succeed), "has left out 3 due times from")
+			f.repeat(f.start.Add(hour*time.Hour), nil)
+		}
+		require.ErrorContains(t, job.Repeat(t.Context(), n, time.Time{}, succeed), "no due time in the last 20")
+	})
+}
+
+func TestManualRunsDoNotPushTheNewestDueTimeOutOfTheHistory(t *testing.T) {
+	for _, result := range []error{io.EOF, nil} {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			f.run(hourly, fail)
+			f.at("30h30m")
+			f.repeat(time.Time{}, result)
+			for hour := range time.Duration(25) {
+				f.repeat(f.start.Add((hour+1)*time.Hour), nil)
+			}
+			info := f.status()
+			assert.Len(t, info.Runs, 20)
+			assert.Equal(t, 30*time.Hour, info.Last().Due.Sub(f.start))
+			assert.Equal(t, result == nil, info.State.Healthy())
+		})
+	}
+}
+
+func TestFailedRepeatsDoNotCountAsInterruptions(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		first := f.run(hourly, takes(time.Hour))
+		f.at("1h1m")
+		first.stop()
+		f.repeat(time.Time{}, io.EOF)
+		f.repeat(time.Time{}, io.EOF)
+		f.run(hourly, takes(time.Hour)).cut.Store(true)
+		f.run(hourly, succeed)
+		f.at("1h5m")
+		assert.Contains(t, f.history(), "01:00 succeeded 5")
+	})
+}
+
 func TestRepeatingAnOlderDueTimeDoesNotHideANewerFailure(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		f.run(hourly, fail)

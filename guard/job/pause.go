@@ -9,8 +9,8 @@ import (
 
 // Pause stops all replicas from running the job until [Resume]. It waits for a run in progress as
 // [guard.Do] does, so none is running when it returns nil. [Status] then shows [Paused], with the
-// time and the [guard.Label] of n. Pausing a paused job changes nothing, and a name without a job's
-// record is a [guard.ErrInvalid].
+// time and the [guard.Label] of n. Pausing a paused job only confirms the pause, as is necessary after
+// a lost record. A name without a job's record is a [guard.ErrInvalid].
 //
 // Due times that nobody has begun are recorded as paused and are not made up. [RunNow] and [Repeat]
 // still work. A replica of release 721cc7e ignores a pause, and ends it at its next due time.
@@ -19,6 +19,7 @@ func Pause(ctx context.Context, n guard.Name) error {
 		if !d.record.paused() {
 			d.record.Job.Pause = runs.Pause{By: runs.Shorten(label), At: d.now}
 		}
+		d.record.Job.Pause.Doubtful = false
 	})
 }
 
@@ -27,21 +28,32 @@ func Pause(ctx context.Context, n guard.Name) error {
 // retry if no due time has come since. Resuming a job that is not paused is no error.
 func Resume(ctx context.Context, n guard.Name) error {
 	return edit(ctx, n, func(d *decision, _ string) {
-		job := d.record.Job
-		for _, c := range job.Cursors {
-			if !d.record.paused() || !reached(c.Next, d.now) {
-				continue
-			}
-			// No replica was there to record these due times, and the next one must not make them up.
-			if known := restore(c); known.id != "" {
-				policy{}.settle(d, step{id: c.ID, calendar: known, after: c.After, until: d.now})
-			} else {
-				d.add(runs.Run{State: runs.Paused, Missed: 1, AtLeast: true, FirstDue: c.Next, Due: d.now})
-			}
-			d.endRetry(d.record.Last().Due)
-		}
-		job.Pause, job.Resumed = runs.Pause{}, d.now
+		d.settlePause()
+		d.record.Job.Pause, d.record.Job.Resumed = runs.Pause{}, d.now
 	})
+}
+
+// settlePause records the due times of a pause that no replica was there for, so that none makes them up.
+func (d *decision) settlePause() {
+	for _, c := range d.record.Job.Cursors {
+		if !d.record.paused() || !reached(c.Next, d.now) {
+			continue
+		}
+		if known := restore(c); known.id != "" {
+			policy{}.settle(d, step{id: c.ID, calendar: known, after: c.After, until: d.now})
+		} else {
+			d.add(runs.Run{State: d.record.pausedState(), Missed: 1, AtLeast: true, FirstDue: c.Next, Due: d.now})
+		}
+		d.endRetry(d.record.Last().Due)
+	}
+}
+
+// pausedState is the state of a due time in a pause. One that may be over must raise an alert.
+func (r record) pausedState() runs.State {
+	if r.Job.Pause.Doubtful {
+		return runs.Missed
+	}
+	return runs.Paused
 }
 
 // edit changes the record of an existing job under its lock.

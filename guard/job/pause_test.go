@@ -90,6 +90,23 @@ func TestUnfinishedWorkWaitsForResume(t *testing.T) {
 	}
 }
 
+func TestAPauseWithoutReplicasEndsARetryAndLetsItsDueTimesBeRepeated(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		m := f.run(hourly, fail, job.Retry(retry.Constant(10*time.Minute)))
+		f.at("1h1m")
+		m.stop()
+		require.NoError(t, job.Pause(t.Context(), m.name))
+		_, err := job.RunDue(t.Context(), m.name, hourly, succeed, job.RequireSuccess())
+		require.ErrorIs(t, err, job.ErrNotSucceeded, "the pause came after the failure")
+		assert.Equal(t, 61*time.Minute, time.Since(f.start), "a paused retry is not waited for")
+
+		f.at("2h30m")
+		assert.Equal(t, "2000-01-01T02:00:00Z", f.repeat(f.start.Add(2*time.Hour), nil))
+		require.NoError(t, job.Resume(t.Context(), m.name))
+		assert.False(t, f.call("2h40m", hourly))
+	})
+}
+
 func TestAPauseOutlastsADeployAndAManualRun(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		f.run(hourly, succeed).stop()

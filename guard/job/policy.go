@@ -134,7 +134,7 @@ type step struct {
 func (p policy) settle(d *decision, s step) {
 	job, cursor := d.record.Job, d.record.cursor(s.id)
 	if d.record.paused() {
-		s.newest, s.older = runs.Paused, runs.Paused
+		s.newest, s.older = d.record.pausedState(), d.record.pausedState()
 	}
 	newest := s.calendar.newest(s.after, s.until)
 	if !newest.IsZero() {
@@ -188,6 +188,9 @@ func (d *decision) leaveOut(c calendar, after, until time.Time, state runs.State
 		entry.Due, entry.AtLeast = c.newest(entry.Due, until), true
 	}
 	entry.State, entry.Offset = state, offsetOf(entry.Due, c.zone)
+	if entry.Missed > 2 {
+		entry.Schedule = c.text
+	}
 	d.add(entry)
 }
 
@@ -197,6 +200,7 @@ func (d *decision) add(entry runs.Run) {
 	if last := d.record.Last(); entry.State == runs.Paused && last.State == runs.Paused { // A pause must not flush the history.
 		entry.FirstDue, entry.Due = earliest(entry.FirstDue, last.FirstDue), latest(entry.Due, last.Due)
 		entry.Missed, entry.AtLeast = entry.Missed+last.Missed, entry.AtLeast || last.AtLeast
+		entry.Schedule = "" // It may now have the due times of several.
 		d.record.Runs[0] = entry
 		return
 	}

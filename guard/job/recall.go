@@ -65,6 +65,7 @@ func (m memory) writeBack(d *decision) {
 	}
 	if latest(m.job.Pause.At, m.job.Resumed).After(latest(job.Pause.At, job.Resumed)) {
 		job.Pause, job.Resumed, d.changed = m.job.Pause, m.job.Resumed, true
+		job.Pause.Doubtful = d.record.paused()
 	}
 	last := m.last
 	if slices.ContainsFunc(d.record.Runs, func(run runs.Run) bool {

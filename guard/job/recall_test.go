@@ -124,9 +124,27 @@ func TestAReplicaWritesBackWhatItHasSeen(t *testing.T) {
 		restart()
 		f.at("2h26m")
 		after := f.status()
-		before.Runs, before.Time = before.Runs[:1], after.Time
+		before.State, before.Runs, before.Time = job.Unknown, before.Runs[:1], after.Time
 		assert.Equal(t, before, after)
 		assert.Len(t, f.reported(guard.JobFailed), 1)
+	})
+}
+
+// The replica has not read the record since Resume, and the job would have stayed paused in silence.
+func TestAPauseThatWasWrittenBackRaisesAlertsUntilItIsConfirmed(t *testing.T) {
+	inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
+		n := f.run(hourly, succeed).name
+		require.NoError(t, job.Pause(t.Context(), n))
+		f.at("21m")
+		require.NoError(t, job.Resume(t.Context(), n))
+		restart()
+		f.at("1h30m")
+		assert.Equal(t, job.Unknown, f.status().State)
+		require.NoError(t, job.Pause(t.Context(), n))
+		f.at("2h30m")
+		assert.Equal(t, job.Paused, f.status().State)
+		assert.Equal(t, []string{"01:00 missed 1", "02:00 paused 1"}, f.history())
+		assert.Len(t, f.reported(guard.JobMissed), 1)
 	})
 }
 

@@ -158,11 +158,15 @@ func (r *replica) look(ctx context.Context) result {
 		}
 		r.reportChecked(ctx, rec)
 		res := r.lock(ctx, rec)
-		// The cool-down of OncePer holds nothing up before the first due time.
-		if held, ok := errors.AsType[*guard.HeldError](res.err); ok && held.Rests && rec.ofOncePer() && d.run.Due.IsZero() && d.closed == nil {
+		held, ok := errors.AsType[*guard.HeldError](res.err)
+		switch {
+		case !ok || !held.Rests || !rec.ofOncePer():
+		case d.run.Due.IsZero() && d.closed == nil: // The cool-down of OncePer holds nothing up yet.
 			r.reportChecked(ctx, d.record)
-			r.idle, r.version, r.wake = true, saved.Version, earliest(d.wake, now.Add(max(held.RetryIn, minPoll)))
+			r.idle, r.version, r.wake = true, guard.Version{}, earliest(d.wake, now.Add(max(held.RetryIn, minPoll)))
 			return result{record: d.record}
+		case held.Token == rec.Last().Token && guard.Break(r.standby, r.name, held.Token) == nil:
+			return r.lock(ctx, rec) // Another token would be that of a run which the record lacks.
 		}
 		return res
 	}

@@ -79,6 +79,33 @@ func TestRequireSuccess(t *testing.T) {
 	}
 }
 
+func TestRequireSuccessDoesNotWaitForTheRunsOfLaterDueTimes(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.run(hourly, takes(90*time.Minute))
+		assert.False(t, f.call("1h10m", hourly, job.RequireSuccess()))
+		assert.Less(t, time.Since(f.start), 151*time.Minute)
+	})
+}
+
+func TestRequireSuccessAcceptsALaterSuccessAfterItsOwnFailure(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		operator := f.member().name
+		time.AfterFunc(time.Minute, func() { assert.NoError(t, job.Repeat(t.Context(), operator, time.Time{}, succeed)) })
+		_, err := job.RunDue(t.Context(), f.member().name, hourly, fail, job.Retry(retry.Constant(30*time.Minute)), job.RequireSuccess())
+		require.NoError(t, err)
+		assert.Less(t, time.Since(f.start), 2*time.Minute)
+	})
+}
+
+func TestRequireSuccessNamesTheDueTimeThatFailedBeforeAChangeOfSchedule(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		m := f.run(cronIn(t, "30 2 * * *", "UTC"), fail)
+		f.at("3h")
+		_, err := job.RunDue(t.Context(), m.name, cronIn(t, "0 2 * * *", "UTC"), succeed, job.RequireSuccess())
+		require.ErrorContains(t, err, "T02:30:00Z is failed")
+	})
+}
+
 func TestOnlyARepeatOfTheDueTimeSatisfiesRequireSuccess(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		m := f.run(hourly, succeed)

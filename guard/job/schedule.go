@@ -88,13 +88,19 @@ func newCalendar(s Schedule) (calendar, error) {
 // restore returns the schedule of another deploy. Of a custom one only the next due time is known,
 // and the result has no id.
 func restore(stored runs.Cursor) calendar {
-	expr, name, _ := strings.Cut(strings.TrimSuffix(stored.Text, ")"), " (")
-	zone, _ := time.LoadLocation(name) // Each step refuses the nil that a failed one returns.
-	s, _ := parseCron(expr, zone)
-	if c, err := newCalendar(s); err == nil && c.id == stored.ID {
+	if c, ok := parseText(stored.Text); ok && c.id == stored.ID {
 		return c
 	}
 	return calendar{schedule: single(stored.Next)}
+}
+
+// parseText returns the schedule that Cron or Every describes with text.
+func parseText(text string) (calendar, bool) {
+	expr, name, _ := strings.Cut(strings.TrimSuffix(text, ")"), " (")
+	zone, _ := time.LoadLocation(name) // Each step refuses the nil that a failed one returns.
+	s, _ := parseCron(expr, zone)
+	c, err := newCalendar(s)
+	return c, err == nil
 }
 
 type single time.Time

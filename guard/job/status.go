@@ -28,7 +28,7 @@ const (
 	Missed    State = "missed"
 	Replaced  State = "replaced" // Their schedule is no longer in use, and a run of another stands for them.
 	Paused    State = "paused"   // See Pause.
-	Unknown   State = "unknown"  // The store has lost the record that said whether they have run, or how.
+	Unknown   State = "unknown"  // The store has lost the record that said how they went, or whether a pause is over.
 
 	Scheduled State = "scheduled" // The first due time is still to come.
 	Overdue   State = "overdue"   // A due time has waited for more than 2 minutes.
@@ -61,7 +61,7 @@ type Info struct {
 func (i Info) Last() Attempt {
 	for _, a := range i.Runs {
 		outdated := a.Repeat && a.State != Running && slices.ContainsFunc(i.Runs, func(b Attempt) bool {
-			return !b.Manual && !b.State.excused() && b.Due.After(a.Due)
+			return (!b.Manual || b.Repeat) && !b.State.excused() && b.Due.After(a.Due)
 		})
 		if !a.State.excused() && !outdated {
 			return a
@@ -175,6 +175,7 @@ func summarize(name string, r record, now time.Time) Info {
 	}
 	for _, run := range r.Runs {
 		if run.Begun() {
+			run.State = run.StateAt(now) // A runner of OncePer leaves its lease behind when it dies.
 			info.Runs = append(info.Runs, attemptOf(run))
 		}
 	}
@@ -184,6 +185,8 @@ func summarize(name string, r record, now time.Time) Info {
 	switch last := info.Last(); {
 	case !r.future(now).IsZero():
 		info.State = Future
+	case r.Job.Pause.Doubtful:
+		info.State = Unknown
 	case r.paused():
 		info.State = Paused
 	case reached(info.Next, now.Add(-overdueAfter-1)):

@@ -23,6 +23,9 @@ type Job struct {
 type Pause struct {
 	By string    `json:"by"`
 	At time.Time `json:"at"`
+
+	// A replica has written it back after a lost record, and cannot know whether it had ended.
+	Doubtful bool `json:"doubtful,omitempty"`
 }
 
 // Cursor is the progress of one schedule. A job has several during a deploy that changes it.

@@ -5,6 +5,7 @@ package runs
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
@@ -61,14 +62,15 @@ type Run struct {
 	Error    string        `json:"error,omitempty"`
 
 	// The other fields are those of package job, whose holders send no heartbeat.
-	Due     time.Time `json:"due,omitzero"`
-	Attempt int       `json:"attempt,omitempty"`
-	Manual  bool      `json:"manual,omitempty"`
-	Overran bool      `json:"overran,omitempty"`         // MaxHold is about to end the lease.
-	Stopped bool      `json:"stopped,omitempty"`         // An orderly stop has interrupted it, or is about to.
-	Missed  int       `json:"missed,omitempty"`          // how many due times from FirstDue to Due
-	AtLeast bool      `json:"missed_at_least,omitempty"` // There were too many to count.
-	Offset  string    `json:"offset,omitempty"`          // of Due in the schedule's zone, such as "+01:00"
+	Due      time.Time `json:"due,omitzero"`
+	Attempt  int       `json:"attempt,omitempty"`
+	Manual   bool      `json:"manual,omitempty"`
+	Overran  bool      `json:"overran,omitempty"`         // MaxHold is about to end the lease.
+	Stopped  bool      `json:"stopped,omitempty"`         // An orderly stop has interrupted it, or is about to.
+	Missed   int       `json:"missed,omitempty"`          // how many due times from FirstDue to Due
+	AtLeast  bool      `json:"missed_at_least,omitempty"` // There were too many to count.
+	Offset   string    `json:"offset,omitempty"`          // of Due in the schedule's zone, such as "+01:00"
+	Schedule string    `json:"schedule,omitempty"`        // The text of the schedule lists the due times between FirstDue and Due.
 
 	// A manual run has FirstDue if it repeats a due time. Release 721cc7e would drop a field of its own.
 	FirstDue time.Time `json:"first_due,omitzero"`
@@ -107,16 +109,27 @@ func (r Record) With(run Run) (string, error) {
 	return string(text), err
 }
 
-// Add makes run the newest entry, and drops the oldest if the history is full.
+// Add makes run the newest entry, and drops the oldest if the history is full. However many manual
+// runs follow, a job keeps the last word on its newest due time.
 func (r *Record) Add(run Run) {
-	kept := min(len(r.Runs), maxRuns-1)
-	for _, old := range r.Runs[kept:] {
-		if r.Job != nil && !old.Manual && old.Due.After(r.Job.Horizon) {
+	run.Error = Shorten(run.Error)
+	r.Runs = append([]Run{run}, r.Runs...)
+	for len(r.Runs) > maxRuns {
+		drop := len(r.Runs) - 1
+		if r.decisive(drop) {
+			drop--
+		}
+		if old := r.Runs[drop]; r.Job != nil && !old.Manual && old.Due.After(r.Job.Horizon) {
 			r.Job.Horizon = old.Due
 		}
+		r.Runs = slices.Delete(r.Runs, drop, drop+1)
 	}
-	run.Error = Shorten(run.Error)
-	r.Runs = append([]Run{run}, r.Runs[:kept]...)
+}
+
+// decisive reports whether entry i is the newest one for the newest due time that was not excused.
+func (r Record) decisive(i int) bool {
+	counts := func(run Run) bool { return run.Scheduled() && !run.Excused() }
+	return counts(r.Runs[i]) && !slices.ContainsFunc(r.Runs[:i], func(run Run) bool { return counts(run) && !run.Due.Before(r.Runs[i].Due) })
 }
 
 // JSON returns the value to save.
