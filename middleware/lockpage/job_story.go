@@ -46,6 +46,9 @@ func (e *jobEntry) problem() (says string, lead []word) {
 	case job.Future:
 		return " has a record from the future", say("A clock that was ahead has used up due times. Correct it, then use job.Forget.")
 	case job.Unknown:
+		if !e.PausedAt.IsZero() {
+			return " may be paused by mistake", say("The store lost the job’s record, and a replica has written back the pause by *. Pause it again, or resume it.", visible(e.PausedBy))
+		}
 		return " may have missed a run", say("The store lost the job’s record. Check whether the work was done, and use job.Repeat if not.")
 	case job.Paused:
 		return " is paused", say("The job was paused by *. It goes on after job.Resume or holdfast jobs --resume.", visible(e.PausedBy))

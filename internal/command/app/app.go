@@ -4,6 +4,7 @@ package app
 import (
 	"flag"
 	"fmt"
+	"log"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -79,6 +80,8 @@ func Main(args []string) int {
 		return cli.Usage
 	}
 	cli.Hide(args...)
+	log.SetFlags(0) // The library's warnings, which go to slog.Default, should look like the command's own.
+	log.SetPrefix("holdfast: ")
 	if v, ok := findVerb(args[0]); ok {
 		return v.main(args[1:])
 	}

@@ -36,7 +36,8 @@ Otherwise it is
   failed    its last attempt ended with an error
   dead      its last attempt was interrupted
   missed    its last due time was left out
-  unknown   the store lost the record that said how its last due time went
+  unknown   the store lost the record that said how its last due time went, or whether
+            its pause is over; then use --pause or --resume
   overdue   a due time has waited for more than 2 minutes
   future    a clock that was ahead has used up due times; correct it and use --forget
 

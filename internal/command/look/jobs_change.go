@@ -90,6 +90,9 @@ func (c *command) changeJob(ctx context.Context, info job.Info) (int, error) {
 	if c.wait >= 0 {
 		name = name.Wait(c.wait)
 	}
+	if err := cli.RefuseNested(ctx, name); err != nil {
+		return cli.Usage, err
+	}
 	if info.Last().State == job.Running {
 		fmt.Fprintln(c.hints, "Waiting for the run in progress.")
 	}

@@ -83,3 +83,24 @@ func TestTheManualsCronJobReportsOnlyFinishedWorkAsDone(t *testing.T) {
 		assert.Zero(t, next.End())
 	})
 }
+
+func TestRequireSuccessTakesASuccessByHandAfterItsOwnFailure(t *testing.T) {
+	f := newFleet(t)
+	pod := f.shell("exit 3", f.once("--require-success", "--retry=1", "--retry-delay=1h")...)
+	require.Eventually(t, func() bool { return !f.status().RetryAt.IsZero() }, soon, tick)
+	require.Zero(t, f.shell("true", "--repeat").End())
+	assert.Zero(t, pod.End())
+}
+
+func TestAJobThatPausesItselfDoesNotWaitForItself(t *testing.T) {
+	f := newFleet(t)
+	p := f.shell(`"$SELF" jobs --pause "$HOLDFAST_NAME"`, f.once()...)
+	assert.Equal(t, 64, p.End())
+	assert.Contains(t, p.Err.String(), "would wait for itself")
+}
+
+func TestJobWarnsOfALineThatLinuxReadsDifferently(t *testing.T) {
+	p := newFleet(t).shell("true", "--once", "--tz=UTC", "--cron=0 3 */2 * 1")
+	assert.Zero(t, p.End())
+	assert.Regexp(t, `^holdfast: WARN the cron of Linux .* OR .* AND .*\n$`, p.Err.String())
+}

@@ -71,10 +71,8 @@ func (o options) runJob() int {
 // schedule calls the function of package job that the flags select.
 func (r *jobRunner) schedule(ctx context.Context) error {
 	name := r.name
-	if locksAround().Has(name.String()) {
-		if h, held, _ := guard.Holder(ctx, name); held && around(&guard.HeldError{State: h}) {
-			return nestedError(name)
-		}
+	if err := cli.RefuseNested(ctx, name); err != nil {
+		return err
 	}
 	if r.wait >= 0 {
 		name = name.Wait(r.wait)
@@ -118,8 +116,8 @@ func (r *jobRunner) runCommand(work context.Context, due time.Time, signals <-ch
 	if err != nil {
 		return attemptResult{code: lookupCode(err), err: err}
 	}
-	outer := os.Getenv(envHeld)
-	defer func() { _ = os.Setenv(envHeld, outer) }() // Otherwise it would grow with every run.
+	outer := os.Getenv(cli.EnvHeld)
+	defer func() { _ = os.Setenv(cli.EnvHeld, outer) }() // Otherwise it would grow with every run.
 	l := lease{r.name.String(), fence.From(work), work.Done(), r.events.until}
 	l.describe()
 	_ = os.Setenv("HOLDFAST_DUE", due.Format(time.RFC3339Nano))
@@ -144,6 +142,8 @@ func (r *jobRunner) exit(ctx context.Context, err error) (code int, by syscall.S
 	// The last run of a process that stays may be long past, and then says nothing about its end.
 	decisive := last.hold != nil && (!r.job.stays() || last.stopped)
 	switch {
+	case err == nil && r.job.requireSuccess: // Another process may have made good this one's attempt.
+		return cli.OK, 0
 	case decisive && last.hold.lost.Load():
 		return cli.Fail(os.Stderr, cli.Lost, "job: the lease on %q was lost or could not be renewed (the command ended with %d)", r.name, last.code), 0
 	case err == nil, last.stopped:

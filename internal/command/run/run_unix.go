@@ -150,8 +150,8 @@ func (o options) take(ctx context.Context, name guard.Name) (*guard.Lock, error)
 	lock, err := guard.Acquire(ctx, name.Wait(0))
 	held, _ := errors.AsType[*guard.HeldError](err)
 	switch {
-	case held != nil && around(held):
-		return nil, nestedError(name)
+	case held != nil && cli.Around(held.State):
+		return nil, cli.NestedError(name)
 	case err == nil, o.wait == 0:
 		return lock, err
 	case held != nil && cli.IsTerminal(os.Stderr):
@@ -163,10 +163,6 @@ func (o options) take(ctx context.Context, name guard.Name) (*guard.Lock, error)
 		name = name.Wait(o.wait)
 	}
 	return guard.Acquire(ctx, name)
-}
-
-func nestedError(name guard.Name) error {
-	return fmt.Errorf("%w: %q is held by the holdfast that runs this one, which would wait for itself", guard.ErrNested, name)
 }
 
 // exitError describes the end of a command for the record of its run. It is nil for success.
