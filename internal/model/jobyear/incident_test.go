@@ -15,15 +15,44 @@ const (
 	recovery  = 10 * time.Minute // It covers the spread of the clocks, and three leases and runs.
 )
 
-var incidents = []func(*world){
-	(*world).killRunner, (*world).outage, (*world).deploy, (*world).changeSideBySide, (*world).loseMessages,
-	(*world).downtime, (*world).killAtSave, (*world).partition, (*world).crashLoop, (*world).runByHand,
-	(*world).briefOutage, (*world).changeAfterDowntime, (*world).longRun,
+var incidents = []struct {
+	name string
+	play func(*world)
+}{
+	{"killed runner", (*world).killRunner},
+	{"kill at a save", (*world).killAtSave},
+	{"crash loop", (*world).crashLoop},
+	{"deploy", (*world).deploy},
+	{"partition", (*world).partition},
+	{"lost messages", (*world).loseMessages},
+	{"outage", (*world).outage},
+	{"brief outage", (*world).briefOutage},
+	{"downtime", (*world).downtime},
+	{"long run", (*world).longRun},
+	{"run by hand", (*world).runByHand},
+
+	{"change", (*world).change},
+	{"change side by side", (*world).changeSideBySide},
+	{"change after downtime", (*world).changeAfterDowntime},
+	{"rollback", (*world).rollback},
+	{"canary", (*world).canary},
+	{"aborted canary, then downtime", (*world).abortCanaryAndStop},
+	{"callers of RunDue", (*world).switchToRunDue},
+	{"move from OncePer", (*world).moveFromOncePer},
+
+	{"pause", (*world).pauseAWhile},
+	{"pause of an interrupted run", (*world).pauseInterrupted},
+
+	{"lost record", (*world).loseRecord},
+	{"older record", (*world).setRecordBack},
+	{"lost record and runner", (*world).loseRecordAndRunner},
+	{"lost record, one stale survivor", (*world).loseRecordAndWitnesses},
 }
 
 // midRun returns the process that runs the job, at a random moment of the run.
 func (w *world) midRun() *process {
-	time.Sleep(notice + time.Second + w.random.Duration(runLength-2*time.Second))
+	w.sleepUntil(w.upcoming(1))
+	time.Sleep(time.Second + w.random.Duration(runLength-2*time.Second))
 	p := w.runner.Load()
 	if p == nil {
 		w.Fatalf("no run is in progress at %v", time.Now())
@@ -57,7 +86,7 @@ func (w *world) killAtSave() {
 
 func (w *world) deploy() {
 	time.Sleep(notice + 50*time.Millisecond)
-	for _, slot := range w.random.Perm(len(w.processes)) {
+	for _, slot := range w.random.Perm(replicas) {
 		w.start(slot)
 		time.Sleep(w.random.Duration(time.Minute))
 	}
@@ -78,34 +107,32 @@ func (w *world) loseMessages() {
 
 // block lets time pass in which no run can begin.
 func (w *world) block(until time.Time) {
-	w.blocked = append(w.blocked, span{time.Now(), until})
-	time.Sleep(time.Until(until))
+	w.blocked = append(w.blocked, span{w.now(), until})
+	w.sleepUntil(until)
 }
 
 // later returns a time that is at most three due times away.
 func (w *world) later() time.Time {
-	return time.Now().Add(w.random.Duration(time.Until(w.upcoming(3))))
+	return w.now().Add(w.random.Duration(w.upcoming(3).Sub(w.now())))
 }
 
-func (w *world) outage()      { w.cutAll(min(time.Until(w.later()), 7*time.Hour)) }
+func (w *world) outage()      { w.cutAll(min(w.later().Sub(w.now()), 7*time.Hour)) }
 func (w *world) briefOutage() { w.cutAll(w.random.Duration(time.Minute)) }
 
 func (w *world) cutAll(d time.Duration) {
 	time.Sleep(w.random.Duration(notice + runLength))
-	for _, p := range w.processes {
+	for _, p := range w.processes[:replicas] {
 		p.cut.Store(true)
 	}
-	w.block(time.Now().Add(d))
-	for _, p := range w.processes {
+	w.block(w.now().Add(d))
+	for _, p := range w.processes[:replicas] {
 		p.cut.Store(false)
 	}
 }
 
 func (w *world) killAll() {
 	time.Sleep(w.random.Duration(notice + runLength))
-	for _, p := range w.processes {
-		p.kill()
-	}
+	w.killNow()
 }
 
 func (w *world) downtime() {
@@ -117,7 +144,7 @@ func (w *world) downtime() {
 func (w *world) longRun() {
 	const length = 140 * time.Minute
 	w.nextLength.Store(int64(length))
-	w.block(time.Now().Add(notice + length))
+	w.block(w.now().Add(notice + length))
 }
 
 func (w *world) runByHand() {
@@ -126,31 +153,11 @@ func (w *world) runByHand() {
 	}))
 }
 
-// offGrid returns a time after t at which all clocks agree on which due times have passed.
-func offGrid(t time.Time) time.Time { return t.Round(grid).Add(grid / 2) }
-
-// switchRule makes the other rule current. The returned function ends the time of the previous one.
-func (w *world) switchRule() (retire func()) {
-	old, since := w.rules[w.current], w.since
-	w.current, w.since = 1-w.current, time.Now()
-	return func() { w.expected = append(w.expected, old.dueTimes(w.zone, since, time.Now())...) }
+// offGrid returns a time after t at which all clocks agree on which due times have passed, and do so
+// for another five minutes.
+func offGrid(t time.Time) time.Time {
+	const past = 8 * time.Minute // The slowest clock is five minutes behind, and a run takes one.
+	return t.Add(-past).Truncate(grid).Add(grid + past)
 }
 
-func (w *world) changeSideBySide() {
-	time.Sleep(time.Until(offGrid(time.Now())))
-	retire := w.switchRule()
-	for i, slot := range w.random.Perm(len(w.processes)) {
-		if i == 2 {
-			time.Sleep(time.Until(offGrid(w.later())))
-		}
-		w.start(slot)
-	}
-	retire()
-}
-
-func (w *world) changeAfterDowntime() {
-	w.killAll()
-	w.block(offGrid(w.later()))
-	w.switchRule()()
-	w.startAll()
-}
+func (w *world) leaveGrid() { w.sleepUntil(offGrid(w.now())) }

@@ -6,107 +6,126 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard/job"
 )
 
-type span struct{ from, to time.Time }
-
-// within reports whether one of the spans, extended by slack, lasts from one time to the other.
-func within(spans []span, slack time.Duration, from, to time.Time) bool {
-	return slices.ContainsFunc(spans, func(s span) bool { return !from.Before(s.from) && !to.After(s.to.Add(slack)) })
-}
-
-type entryKey struct {
-	due, began time.Time
-	token      fence.Token
-}
-
-// readHistory has to be called before 20 more entries are recorded.
-func (w *world) readHistory() {
-	info, err := job.Status(w.Context(), w.operator)
-	require.NoError(w, err)
-	for _, a := range info.Runs {
-		if !a.Manual {
-			w.history[entryKey{a.Due, a.Began, a.Token}] = a
-		}
-	}
-}
-
-// entries sorts the history by due time. It fails for anything that was not due.
-func (w *world) entries() map[time.Time][]job.Attempt {
-	index := func(due time.Time) int {
-		i, found := slices.BinarySearchFunc(w.expected, due, time.Time.Compare)
-		require.True(w, found, "%v is no due time", due)
-		return i
-	}
-	for due := range w.calls {
-		index(due)
-	}
-	byDue := map[time.Time][]job.Attempt{}
-	for _, a := range w.history {
-		first, last := index(a.Due), index(a.Due)
-		if a.State == job.Missed {
-			first = index(a.FirstDue)
-			require.Equal(w, last-first+1, a.Missed, "%+v", a)
-		}
-		for _, due := range w.expected[first : last+1] {
-			byDue[due] = append(byDue[due], a)
-		}
-	}
-	return byDue
-}
-
+// judge checks the three invariants of package job, and what it promises for each due time.
 func (w *world) judge() {
-	slices.SortFunc(w.expected, time.Time.Compare)
-	w.expected = slices.Compact(w.expected)
-	entries, outcomes, repeated := w.entries(), map[job.State]int{}, 0
-	for i, due := range w.expected {
-		attempts, calls, start := entries[due], w.calls[due], due.Add(-w.lead())
-		require.NotEmpty(w, attempts, "%v is not recorded", due)
-		slices.SortFunc(attempts, func(a, b job.Attempt) int { return a.Number - b.Number })
-		outcome := attempts[len(attempts)-1].State
-		outcomes[outcome]++
-		repeated += min(1, len(attempts)-1)
-		if outcome == job.Missed {
-			require.Len(w, attempts, 1, "%v is counted twice", due)
-			require.Empty(w, calls, "%v ran, and is recorded as missed", due)
-			require.True(w, i+1 < len(w.expected) && within(w.blocked, recovery, start, w.expected[i+1]),
-				"%v is missed, although it could have begun before the next due time", due)
+	l := newLedger(w)
+	outcomes, repeated := map[job.State]int{}, 0
+	for _, due := range l.possible {
+		entries := l.entries[due]
+		l.check(len(entries) > 0 || !has(l.required, due) && len(l.calls[due]) == 0, due, "the due time is not recorded")
+		if len(entries) == 0 {
 			continue
 		}
-		w.judgeAttempts(due, w.expected[i+1:], attempts, calls)
-		if !within(w.disturbed, 0, start, start) {
-			require.Len(w, calls, 1, "%v", due)
-			require.NotEqual(w, job.Dead, outcome, "%v", due)
-			require.WithinDuration(w, start, calls[0].began, time.Second)
+		last := entries[len(entries)-1]
+		outcomes[last.State]++
+		if last.Number > 1 {
+			repeated++
 		}
-		for _, c := range calls {
-			require.True(w, c.began.Sub(start) <= recovery || within(w.blocked, recovery, start.Add(runLength), c.began),
-				"%v begins as late as %v", due, c.began)
-		}
+		l.judgeDue(due)
 	}
-	w.Logf("%d due times, %d incidents, %d repeated, outcomes %v", len(w.expected), len(w.disturbed), repeated, outcomes)
-	if len(w.disturbed) > 5*len(incidents) {
-		require.Len(w, outcomes, 4, "the incidents should cause every outcome")
+	l.judgeChanges()
+	l.judgeStatus()
+	w.Logf("%d due times, %d incidents, %d uses of a schedule, %d samples, %d repeated, outcomes %v",
+		len(l.required), len(w.disturbed), len(w.uses), len(w.samples), repeated, outcomes)
+	if len(w.disturbed) > 3*len(incidents) {
+		require.Len(w, outcomes, 7, "the incidents should cause every outcome")
 	}
 }
 
-func (w *world) judgeAttempts(due time.Time, later []time.Time, attempts []job.Attempt, calls []call) {
+// judgeDue splits the entries of a due time where a lost record has made the job start over with it.
+func (l *ledger) judgeDue(due time.Time) {
+	entries, calls := l.settled(due), l.calls[due]
+	l.check(!l.atMostOnce || len(calls) <= 1, due, "AtMostOnce begins the due time twice")
+	if len(entries) == 0 {
+		l.check(len(calls) == 0, due, "the due time ran, and is recorded as replaced")
+		return
+	}
+	if during(l.pauses, due) {
+		l.check(entries[0].State == job.Paused, due, "the due time is %s in a pause", entries[0].State)
+	}
+	for _, c := range calls {
+		l.check(!within(l.pauses, -1, c.began.Add(-1), c.began), due, "a run begins in a pause, at %v", c.began)
+	}
+	again := slices.IndexFunc(entries, func(e *entry) bool { return e.epoch > entries[0].epoch && e.Number <= 1 })
+	if again < 0 {
+		l.judgeEntries(due, entries, calls)
+		return
+	}
+	// Replicas remember the position of their own schedule only.
+	l.check(during(l.doubts, due) || !has(l.required, due), due, "the job starts over, although a replica knew of this due time")
+	first := slices.IndexFunc(calls, func(c call) bool { return c.epoch >= entries[again].epoch })
+	if first < 0 {
+		first = len(calls)
+	}
+	l.judgeEntries(due, entries[:again], calls[:first])
+	if e := entries[again]; e.Missed > 0 {
+		l.check(e.State == job.Unknown && again == len(entries)-1 && first == len(calls), due, "want only an unknown entry after the loss: %+v", e)
+		return
+	}
+	l.check(!has(l.required, due) || !within(l.doubts, 0, due, l.next(due)), due, "an older due time than the newest is run again")
+	l.judgeAttempts(due, entries[again:], calls[first:])
+}
+
+// next returns the due time that follows, among those of the schedules in use and those recorded.
+func (l *ledger) next(due time.Time) time.Time {
+	for _, t := range l.possible[indexAfter(l.possible, due):] {
+		if has(l.required, t) || len(l.entries[t]) > 0 {
+			return t
+		}
+	}
+	return due.AddDate(10, 0, 0)
+}
+
+func (l *ledger) judgeEntries(due time.Time, entries []*entry, calls []call) {
+	required, state := has(l.required, due), entries[0].State
+	if entries[0].Missed > 0 {
+		l.check(len(entries) == 1, due, "the due time is counted twice")
+		l.check(len(calls) == 0, due, "the due time ran, and is recorded as %s", state)
+		switch state {
+		case job.Missed:
+			l.check(!required || within(l.blocked, recovery, due, l.next(due)), due, "the due time is missed, although it could have begun before the next")
+		case job.Paused:
+			l.check(!required || during(l.pauses, due), due, "the due time is paused outside a pause")
+		default:
+			l.check(state == job.Unknown && (during(l.doubts, due) || !required && entries[0].epoch > 0), due, "the due time is %s for no reason", state)
+		}
+		return
+	}
+	l.judgeAttempts(due, entries, calls)
+	if !required { // Nobody is there to begin it on time.
+		return
+	}
+	if !during(l.disturbed, due) {
+		l.check(len(calls) == 1 && entries[len(entries)-1].State != job.Dead, due, "an undisturbed due time has %d calls and is %s", len(calls), state)
+		l.check(calls[0].began.Sub(due).Abs() <= time.Second, due, "an undisturbed run begins at %v", calls[0].began)
+	}
+	for _, c := range calls {
+		l.check(c.began.Sub(due) <= recovery || within(l.blocked, recovery, due.Add(runLength), c.began), due, "a run begins as late as %v", c.began)
+	}
+}
+
+func (l *ledger) judgeAttempts(due time.Time, attempts []*entry, calls []call) {
 	limit := 3
-	if w.atMostOnce {
+	if l.atMostOnce {
 		limit = 1
 	}
 	counted := 0
 	for i, a := range attempts {
 		// An orderly stop before the next due time does not count.
-		if w.atMostOnce || !a.Stopped || len(later) > 0 && !a.Ended.Before(later[0]) {
+		if l.atMostOnce || !a.Stopped || !a.Ended.Before(l.next(due)) {
 			counted++
 		}
-		require.LessOrEqual(w, counted, limit, "%v begins too often", due)
-		require.True(w, !a.Stopped || len(calls) > 0 && calls[0].stopped, "no stop has interrupted %+v", a)
-		require.Equal(w, i+1, a.Number, "%+v", attempts)
+		l.check(counted <= limit, due, "the due time begins too often")
+		l.check(!a.Stopped || len(calls) > 0 && calls[0].stopped, due, "no stop has interrupted %+v", a)
+		l.check(a.Number == i+1, due, "want attempt %d: %+v", i+1, a)
 		want := []job.State{job.Dead} // Any outcome may have been lost with its process.
+		if during(l.doubts, due) {
+			want = append(want, job.Unknown)
+		}
+		interrupted := slices.Contains(want, a.State)
 		if len(calls) > 0 && calls[0].token == a.Token {
 			if calls[0].err == nil {
 				want = append(want, job.Succeeded)
@@ -115,9 +134,8 @@ func (w *world) judgeAttempts(due time.Time, later []time.Time, attempts []job.A
 			}
 			calls = calls[1:]
 		}
-		require.Contains(w, want, a.State, "%+v", attempts)
-		require.Equal(w, a.State == job.Dead && counted < limit, a.Number < len(attempts),
-			"an attempt is repeated if and only if it was interrupted: %+v", attempts)
+		l.check(slices.Contains(want, a.State), due, "want one of %v: %+v", want, a)
+		l.check((interrupted && counted < limit) == (a.Number < len(attempts)), due, "an attempt is repeated if and only if it was interrupted: %+v", a)
 	}
-	require.Empty(w, calls, "a call for %v is not recorded", due)
+	l.check(len(calls) == 0, due, "a call is not recorded")
 }

@@ -46,6 +46,27 @@ func (r rule) dueTimes(zone *time.Location, start, end time.Time) (list []time.T
 	return list
 }
 
+// indexAfter returns the index of the first of the sorted times that is after t.
+func indexAfter(times []time.Time, t time.Time) int {
+	i, _ := slices.BinarySearchFunc(times, t.Add(1), time.Time.Compare)
+	return i
+}
+
+// between returns those of the sorted times that are in a span.
+func between(times []time.Time, s span) []time.Time {
+	return times[indexAfter(times, s.from.Add(-1)):indexAfter(times, s.to)]
+}
+
+func has(times []time.Time, t time.Time) bool { return len(between(times, span{t, t})) > 0 }
+
+// longestGap returns the longest time between two of the due times that overlaps a span.
+func longestGap(dues []time.Time, s span) (gap time.Duration) {
+	for i := indexAfter(dues, s.from); dues[i-1].Before(s.to); i++ {
+		gap = max(gap, dues[i].Sub(dues[i-1]))
+	}
+	return gap
+}
+
 var zones = []string{"Europe/Berlin", "America/New_York", "America/Santiago", "Australia/Lord_Howe"}
 
 // Deploys switch between the two rules of a schedule. Some pairs have due times in common.

@@ -16,39 +16,55 @@ import (
 
 // process is one life of a replica. It is also that replica's connection to the store.
 type process struct {
-	guard.Saver
-	world     *world
-	slot      int
-	stop      context.CancelFunc
-	dead, cut atomic.Bool
+	world      *world
+	slot, rule int
+	skew       time.Duration
+	reliable   bool // No incident loses its messages.
+	stop       context.CancelFunc
+	dead, cut  atomic.Bool
 }
 
-// start shuts down the process in a slot, and starts another with the current schedule.
-func (w *world) start(slot int) {
-	if old := w.processes[slot]; old != nil {
-		old.stop()
-	}
-	ctx, stop := context.WithCancel(w.Context())
-	p := &process{Saver: w.store, world: w, slot: slot, stop: stop}
-	w.processes[slot] = p
+// serve calls Run, or acts as a scheduler that calls RunDue, until ctx ends.
+func (p *process) serve(ctx context.Context, polled bool) {
+	w := p.world
 	locks, err := guard.New(p)
 	require.NoError(w, err)
-	schedule, err := job.Cron(w.rules[w.current].cron, w.zone)
+	schedule, err := job.Cron(w.rules[p.rule].cron, w.zone)
 	require.NoError(w, err)
 	var opts []job.Option
 	if w.atMostOnce {
 		opts = append(opts, job.AtMostOnce())
 	}
 	w.running.Go(func() {
-		assert.ErrorIs(w, job.Run(ctx, locks.Name("report"), schedule, p.work, opts...), context.Canceled)
+		if name := locks.Name("report"); polled {
+			p.poll(ctx, func() (bool, error) { return job.RunDue(ctx, name, schedule, p.work, opts...) })
+		} else {
+			assert.ErrorIs(w, job.Run(ctx, name, schedule, p.work, opts...), context.Canceled)
+		}
 		p.dead.Store(true)
 		locks.Close(context.Background())
 	})
 }
 
-func (w *world) startAll() {
-	for slot := range w.processes {
-		w.start(slot)
+// poll calls RunDue at once, at each due time, and again after an error that is not the job's own.
+// During an incident it also follows up for some minutes, since only a call repeats an interrupted run.
+func (p *process) poll(ctx context.Context, runDue func() (bool, error)) {
+	dues := p.world.dues[p.rule]
+	now := func() time.Time { return time.Now().Add(p.skew) }
+	for since := now(); ctx.Err() == nil; {
+		next := dues[indexAfter(dues, now())]
+		_, err := runDue()
+		assert.NotErrorIs(p.world, err, guard.ErrInvalid)
+		pause := next.Sub(now())
+		switch {
+		case err != nil && err != errWork: //nolint:errorlint // A joined error also has another cause.
+			pause = min(pause, 15*time.Second)
+		case p.world.troubled.Load() && now().Sub(since) < recovery/2:
+			pause = min(pause, 2*time.Minute)
+		}
+		if sleep(ctx, pause); err != nil || !now().Before(next) {
+			since = now()
+		}
 	}
 }
 
@@ -62,6 +78,7 @@ type call struct {
 	began time.Time
 	token fence.Token
 	err   error
+	epoch int
 
 	stopped bool // Its process was told to stop.
 }
@@ -70,13 +87,15 @@ var errWork = errors.New("the report has failed")
 
 func (p *process) work(ctx context.Context, due time.Time) error {
 	w := p.world
-	c := call{began: time.Now(), token: fence.From(ctx)}
-	length, skew := 100*time.Millisecond, w.skews[p.slot]
+	w.mu.Lock()
+	c := call{began: w.now(), token: fence.From(ctx), epoch: w.epoch}
+	w.mu.Unlock()
+	length, skew := 100*time.Millisecond, p.skew
 	if w.troubled.Load() {
 		length = max(runLength, time.Duration(w.nextLength.Swap(0)))
 		skew = w.lead() // A replica with a slow clock may repeat what one with a fast clock began.
 	}
-	assert.False(w, c.began.Add(skew).Before(due), "%v begins early", due)
+	assert.False(w, time.Now().Add(skew).Before(due), "%v begins early", due)
 	if c.err = w.occupy(ctx, p, length); c.err == nil && due.Unix()%11 == 0 {
 		c.err = errWork
 	}
@@ -105,7 +124,9 @@ func sleep(ctx context.Context, d time.Duration) error {
 // send loses a request or its answer as the present incident demands.
 func send[T any](p *process, request func() (T, error)) (none T, _ error) {
 	w := p.world
-	lost := func() bool { return p.dead.Load() || p.cut.Load() || w.lossy.Load() && w.losses.IntN(4) == 0 }
+	lost := func() bool {
+		return p.dead.Load() || p.cut.Load() || !p.reliable && w.lossy.Load() && w.losses.IntN(4) == 0
+	}
 	if lost() {
 		return none, guard.ErrUnavailable
 	}
@@ -117,24 +138,24 @@ func send[T any](p *process, request func() (T, error)) (none T, _ error) {
 }
 
 func (p *process) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
-	return send(p, func() (guard.Lease, error) { return p.world.store.Acquire(ctx, r) })
+	return send(p, func() (guard.Lease, error) { return p.world.store.Load().Acquire(ctx, r) })
 }
 
 func (p *process) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
-	return send(p, func() (guard.Lease, error) { return p.world.store.Renew(ctx, l) })
+	return send(p, func() (guard.Lease, error) { return p.world.store.Load().Renew(ctx, l) })
 }
 
 func (p *process) Release(ctx context.Context, l guard.Lease) error {
 	if p.dead.Load() {
 		return nil // The lease stays, and the Guard stops trying.
 	}
-	_, err := send(p, func() (any, error) { return nil, p.world.store.Release(ctx, l) })
+	_, err := send(p, func() (any, error) { return nil, p.world.store.Load().Release(ctx, l) })
 	return err
 }
 
 func (p *process) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.Version, error) {
 	return send(p, func() (guard.Version, error) {
-		version, err := p.Saver.Save(ctx, l, v)
+		version, err := p.world.store.Load().Save(ctx, l, v)
 		if p.world.savesUntilKill.Add(-1) == 0 {
 			p.kill()
 		}
@@ -148,10 +169,14 @@ func (p *process) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) 
 	if p.cut.Load() {
 		sleep(ctx, time.Minute) // Silence takes far fewer steps to simulate than refusals.
 	}
-	saved, err := send(p, func() (guard.Saved, error) { return p.Saver.Load(ctx, l) })
+	saved, err := send(p, func() (guard.Saved, error) { return p.world.store.Load().Load(ctx, l) })
 	saved.Time = time.Time{}
-	if skew := p.world.skews[p.slot]; skew != 0 {
-		saved.Time = time.Now().Add(skew)
+	if p.skew != 0 {
+		saved.Time = time.Now().Add(p.skew)
 	}
 	return saved, err
+}
+
+func (p *process) ListSaved(ctx context.Context, yield func(string, guard.Saved) bool) error {
+	return p.world.store.Load().ListSaved(ctx, yield)
 }

@@ -18,12 +18,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/internal/seeded"
 )
 
-var all = flag.Bool("all", false, "play every schedule in every zone")
+var (
+	all  = flag.Bool("all", false, "play every schedule in every zone")
+	days = flag.Int("days", 366, "play only this many days, at most 366")
+)
 
 // The zones' rules for a past year no longer change. This one has a leap day.
 var newYear = time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -65,7 +67,7 @@ func TestAYearAccountsForEveryDueTime(t *testing.T) {
 				require.NoError(t, err)
 				synctest.Test(t, func(t *testing.T) {
 					w := newWorld(t, v, s.rules, zone)
-					w.play(3 * k) // A monthly job has too few runs to meet every incident in one zone.
+					w.play(i*len(zones) + k)
 					w.judge()
 				})
 			})
@@ -73,43 +75,52 @@ func TestAYearAccountsForEveryDueTime(t *testing.T) {
 	}
 }
 
-// world is one job with its store and replicas.
+// world is one job with its store and replicas. Its spans are in the time of [world.now].
 type world struct {
 	*testing.T
 	variant
 	zone           *time.Location
 	rules          [2]rule
 	dues           [2][]time.Time
-	store          *memstore.Store
-	operator       guard.Name // No incident affects it.
+	store          atomic.Pointer[memstore.Store]
+	operator       guard.Name // It has the fastest clock, and always reaches the store.
 	random, losses seeded.Rand
 
 	// Only the test's own goroutine uses these.
-	processes          [3]*process
+	processes          [replicas + 1]*process // The last one is the canary, if there is one.
 	running            sync.WaitGroup
-	current            int       // the index of the newest rule
-	since              time.Time // when it was deployed
-	expected           []time.Time
+	current            int  // the index of the rule that replicas start with
+	polled             bool // Replicas start as callers of RunDue.
+	uses               []use
 	disturbed, blocked []span
-	history            map[entryKey]job.Attempt
+	pauses             []span
+	polls              []span // Replicas called RunDue.
+	doubts             []span // No surviving replica knows what became of these due times.
+	moves              []span // from the last run of OncePer until the job can write
+	journal            []event
 
 	troubled, lossy            atomic.Bool
 	nextLength, savesUntilKill atomic.Int64
 	runner                     atomic.Pointer[process]
 
-	mu    sync.Mutex
-	calls map[time.Time][]call // by due time
+	mu      sync.Mutex
+	calls   map[time.Time][]call // by due time
+	epoch   int                  // how often the record was lost
+	history []*entry             // in the order of recording
+	known   map[entryKey]*entry
+	samples []sample
 }
 
 func newWorld(t *testing.T, v variant, rules [2]rule, zone *time.Location) *world {
-	time.Sleep(time.Until(offGrid(newYear)))
+	time.Sleep(time.Until(newYear.Add(grid / 2)))
 	w := &world{
-		T: t, variant: v, zone: zone, rules: rules, store: memstore.New(), random: seeded.New(), losses: seeded.New(),
-		since: time.Now(), history: map[entryKey]job.Attempt{}, calls: map[time.Time][]call{},
+		T: t, variant: v, zone: zone, rules: rules, random: seeded.New(), losses: seeded.New(),
+		known: map[entryKey]*entry{}, calls: map[time.Time][]call{},
 	}
-	w.operator = newName(t, w.store)
+	w.store.Store(memstore.New())
+	w.operator = newName(t, &process{world: w, skew: w.lead(), reliable: true})
 	for i, r := range rules {
-		w.dues[i] = r.dueTimes(zone, newYear, newYear.AddDate(2, 0, 0))
+		w.dues[i] = r.dueTimes(zone, newYear.AddDate(0, -2, 0), newYear.AddDate(4, 0, 0))
 	}
 	t.Cleanup(w.running.Wait)
 	return w
@@ -124,34 +135,48 @@ func newName(t *testing.T, store guard.Store) guard.Name {
 // lead is how long before a due time the fastest clock reaches it.
 func (w *world) lead() time.Duration { return slices.Max(w.skews[:]) }
 
-// upcoming returns when the nth run from now should begin.
+// now is the time on the fastest clock.
+func (w *world) now() time.Time { return time.Now().Add(w.lead()).UTC() }
+
+// sleepUntil waits until the fastest clock shows t.
+func (w *world) sleepUntil(t time.Time) { time.Sleep(t.Sub(w.now())) }
+
+// upcoming returns the nth due time from now of the current rule.
 func (w *world) upcoming(n int) time.Time {
 	dues := w.dues[w.current]
-	i, _ := slices.BinarySearchFunc(dues, time.Now().Add(w.lead()), time.Time.Compare)
-	return dues[i+n-1].Add(-w.lead())
+	return dues[indexAfter(dues, w.now())+n-1]
 }
 
-// play aims an incident at a run about every second day, beginning with the given one.
-func (w *world) play(incident int) {
+// play aims an incident at a run about every second day. Each round has all of them in a new order.
+func (w *world) play(seed int) {
+	for range seed { // A monthly job has too few runs to meet every incident in one zone.
+		w.random.Perm(len(incidents))
+	}
+	stop := w.monitor()
+	defer stop()
 	w.startAll()
-	for ; time.Now().Before(newYear.AddDate(1, 0, 0)) && !w.Failed(); incident++ {
-		for range 1 + w.random.IntN(6) {
-			time.Sleep(12 * time.Hour)
-			w.readHistory()
+	var round []int
+	for ; w.now().Before(newYear.AddDate(0, 0, *days)) && !w.Failed(); round = round[1:] {
+		if len(round) == 0 {
+			round = w.random.Perm(len(incidents))
 		}
-		time.Sleep(time.Until(offGrid(time.Now())))
-		time.Sleep(time.Until(w.upcoming(1)) - notice)
-		began := time.Now()
+		for range 1 + w.random.IntN(5) {
+			time.Sleep(12 * time.Hour)
+			w.observe()
+		}
+		w.leaveGrid()
+		w.sleepUntil(w.upcoming(1).Add(-notice))
+		began, incident := w.now(), incidents[round[0]]
+		w.note("incident: %s", incident.name)
 		w.troubled.Store(true)
-		incidents[incident%len(incidents)](w)
+		incident.play(w)
 		time.Sleep(recovery)
 		w.troubled.Store(false)
-		w.disturbed = append(w.disturbed, span{began, time.Now()})
-		w.readHistory()
+		w.disturbed = append(w.disturbed, span{began, w.now()})
+		w.observe()
 	}
-	time.Sleep(time.Until(offGrid(time.Now())))
-	w.readHistory()
-	w.switchRule()()
-	w.killAll()
+	w.leaveGrid()
+	w.observe()
+	w.removeAll()
 	w.running.Wait()
 }
