@@ -86,6 +86,15 @@ func (w *world) rollback() {
 	}
 }
 
+// rollbackAcrossDueTime has the other rule for a quarter of an hour, in which the current one is due.
+func (w *world) rollbackAcrossDueTime() {
+	w.leaveGrid()
+	w.sleepUntil(offGrid(w.upcoming(1).Add(-grid)))
+	w.switchRule()
+	time.Sleep(grid)
+	w.switchRule()
+}
+
 // canary runs the other rule on a fourth replica, and then removes it or rolls it out.
 func (w *world) canary() {
 	if w.awkwardMoment() {

@@ -35,6 +35,7 @@ var incidents = []struct {
 	{"change side by side", (*world).changeSideBySide},
 	{"change after downtime", (*world).changeAfterDowntime},
 	{"rollback", (*world).rollback},
+	{"rollback across a due time", (*world).rollbackAcrossDueTime},
 	{"canary", (*world).canary},
 	{"aborted canary, then downtime", (*world).abortCanaryAndStop},
 	{"callers of RunDue", (*world).switchToRunDue},

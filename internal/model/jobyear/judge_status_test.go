@@ -24,7 +24,7 @@ func (l *ledger) judgeStatus() {
 			l.check(!s.state.Healthy() || l.recorded(due, s.at) || l.unknowable(due, s), s.at, "the job is %s, although %v is waiting", s.state, due)
 		}
 		if !s.state.Healthy() {
-			l.check(s.state == s.last && s.state != "" || l.mayAlarm(s), s.at, "false alarm: %+v", s)
+			l.check(s.state == s.last && s.state != "" || l.mayAlarm(s), s.at, "false alarm: the job is %q with schedule %q, next %v", s.state, s.schedule, s.next)
 		}
 	}
 }
@@ -39,10 +39,16 @@ func (l *ledger) unknowable(due time.Time, s sample) bool {
 	if s.schedule == "" { // The record is still that of OncePer.
 		return within(l.moves, time.Minute, s.at, s.at) || l.ranByOncePer(due)
 	}
-	// If callers of RunDue have deployed another schedule last, their silence until its next due time
-	// looks the same whether they have all stopped or the change is complete.
-	shown := slices.IndexFunc(l.rules[:], func(r rule) bool { return strings.HasPrefix(s.schedule, r.cron+" (") })
-	return shown >= 0 && !has(l.dues[shown], due) && during(l.polls, s.at) && during(l.blocked, due)
+	// If callers of RunDue have deployed or served another schedule last, their silence until its next
+	// due time looks the same whether the change is complete, they have all stopped, or a clock is slow.
+	shown := l.shown(s)
+	slow := l.skews == ownClocks && s.at.Sub(due) < recovery
+	return !has(l.dues[shown], due) && during(l.polls, s.at) && (during(l.blocked, due) || slow)
+}
+
+// shown returns the index of the rule that a sample names.
+func (l *ledger) shown(s sample) int {
+	return slices.IndexFunc(l.rules[:], func(r rule) bool { return strings.HasPrefix(s.schedule, r.cron+" (") })
 }
 
 // mayAlarm reports whether there is a reason for an unhealthy state that is not that of the last entry.
@@ -57,6 +63,12 @@ func (l *ledger) mayAlarm(s sample) bool {
 	if within(l.blocked, recovery, s.at, s.at) || l.skews == ownClocks && during(l.disturbed, s.at) && s.at.Sub(s.next) < recovery {
 		return true
 	}
-	// If the change would cost a run, that run waits for the next call of RunDue.
-	return within(l.polls, 0, s.next, s.at) && len(l.settled(s.next)) > 0
+	// Until the next call of RunDue nobody can make up the run that a change would cost, and nobody can
+	// tell an aborted canary from a deploy that has stopped working.
+	remaining := l.dues[0]
+	if has(remaining, s.next) {
+		remaining = l.dues[1]
+	}
+	uncalled := within(l.polls, 0, s.next, s.at) && len(between(remaining, span{s.next.Add(time.Minute), s.at})) == 0
+	return uncalled && (len(l.settled(s.next)) > 0 || has(l.dues[l.shown(s)], s.next))
 }

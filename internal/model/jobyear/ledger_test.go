@@ -58,12 +58,13 @@ func newLedger(w *world) *ledger {
 }
 
 // retired returns when the job has to know that a use has ended. That is once a replica has seen
-// that nobody takes a due time which it could have taken.
+// that nobody takes a due time which it could have taken, and the store has kept that.
 func (w *world) retired(u use) time.Time {
 	own, other := w.dues[u.rule], w.dues[1-u.rule]
 	// The record says that RunDue serves a schedule until Run has taken one of its due times.
 	taken := own[indexAfter(own, u.to)-1]
 	polled := slices.ContainsFunc(w.polls, func(s span) bool { return !s.from.After(u.to) && !s.to.Before(taken) })
+	unseen := slices.Concat(w.blocked, w.setBacks)
 	for left := u.to; ; {
 		due := own[indexAfter(own, left)]
 		t := due.Add(time.Minute)
@@ -73,11 +74,11 @@ func (w *world) retired(u use) time.Time {
 		if during(w.polls, t) {
 			t = other[indexAfter(other, t)]
 		}
-		i := slices.IndexFunc(w.blocked, func(s span) bool { return !s.from.After(t) && s.to.After(due) })
+		i := slices.IndexFunc(unseen, func(s span) bool { return !s.from.After(t) && s.to.After(due) })
 		if i < 0 {
 			return t.Add(recovery)
 		}
-		left = w.blocked[i].to
+		left = unseen[i].to
 	}
 }
 

@@ -69,7 +69,9 @@ func (w *world) setRecordBack() {
 	w.prepareLoss()
 	old, err := guard.LoadSaved(w.Context(), w.operator)
 	require.NoError(w, err)
-	w.sleepUntil(offGrid(w.upcoming(1 + w.random.IntN(3))))
+	back := span{w.now(), offGrid(w.upcoming(1 + w.random.IntN(3)))}
+	w.setBacks = append(w.setBacks, back)
+	w.sleepUntil(back.to)
 	w.awaitWriteBack(w.lose(func() {
 		require.NoError(w, guard.Do(w.Context(), w.operator, func(ctx context.Context) error {
 			return guard.Save(runs.AsKeeper(ctx), w.operator, 10*365*24*time.Hour, json.RawMessage(old.Value))

@@ -95,6 +95,7 @@ type world struct {
 	disturbed, blocked []span
 	pauses             []span
 	polls              []span // Replicas called RunDue.
+	setBacks           []span // The record returned from the end of the span to its start.
 	doubts             []span // No surviving replica knows what became of these due times.
 	moves              []span // from the last run of OncePer until the job can write
 	journal            []event
