@@ -26,7 +26,11 @@ func (p policy) join(d *decision) (inherited []runs.Cursor) {
 			inherited = append(inherited, c)
 		}
 	}
-	if d.record.cursor(id) != nil {
+	if own := d.record.cursor(id); own != nil {
+		// Status must not expect a caller of RunDue to retire another schedule promptly.
+		if p.window > 0 && !own.Polled && len(job.Cursors) > 1 {
+			own.Polled, d.changed = true, true
+		}
 		if deploy {
 			d.promote(id)
 		}
@@ -80,6 +84,15 @@ func (p policy) inherit(d *decision, cursors []runs.Cursor) {
 	}
 }
 
+// superseded reports whether an inherited schedule has a newer due time waiting than the step of this
+// replica's own, and the newest one of that step does not stand for it. The newer one is then made up.
+func (p policy) superseded(d *decision, own step, inherited []runs.Cursor) bool {
+	return slices.ContainsFunc(inherited, func(c runs.Cursor) bool {
+		due, other := p.calendar.newest(own.after, own.until), restore(c).newest(c.After, earliest(p.from, d.now))
+		return other.After(due) && !d.record.covers(other) && !p.calendar.nearest(other).Equal(due)
+	})
+}
+
 // retireOthers settles the schedules whose due times nobody takes. If one still has a replica, that
 // joins again from where it was.
 func (p policy) retireOthers(d *decision) {
@@ -99,7 +112,7 @@ func (p policy) retireOthers(d *decision) {
 			continue
 		}
 		s := step{id: c.ID, calendar: restore(c), after: c.After, older: runs.Missed}
-		if s.until = d.record.pending(s.calendar, c.After, d.now); !s.until.IsZero() && !d.record.replaces(p.calendar, c.After, s.until) {
+		if s.until = d.record.pending(s.calendar, c.After, d.now); !s.until.IsZero() && !d.record.replaces(p.calendar, s.calendar, c.After, s.until) {
 			p.settle(d, s)
 		}
 		if gone {
@@ -119,8 +132,13 @@ func retireAt(c runs.Cursor) time.Time {
 // replaces reports whether a run of schedule c stands for the due time of another one, which is
 // settled up to after. That is the run of c's nearest due time. If c was deployed too late for it,
 // the other schedule has to have served the job at least as close to it. Otherwise the change would
-// cost a run, as when 02:30 becomes 02:00 at 02:15.
-func (r record) replaces(c calendar, after, due time.Time) bool {
+// cost a run, as when 02:30 becomes 02:00 at 02:15. So would replacing a due time that itself stands
+// for one of c, as after a quick rollback.
+func (r record) replaces(c, other calendar, after, due time.Time) bool {
+	before := c.previous(due)
+	if entry := r.entryOf(before); entry != nil && entry.State == runs.Replaced && other.nearest(before).Equal(due) {
+		return false
+	}
 	nearest := c.nearest(due)
 	return !nearest.IsZero() && (nearest.After(due) || r.covers(nearest) || nearest.Sub(after) <= due.Sub(nearest))
 }
@@ -136,9 +154,10 @@ func (r record) owed(c runs.Cursor, now time.Time) time.Time {
 	case c.ID == current.ID:
 		return c.Next
 	}
-	due := r.pending(restore(c), c.After, now)
+	other := restore(c)
+	due := r.pending(other, c.After, now)
 	unattended := !current.Polled && !r.running() && now.Sub(latest(retireAt(c), r.Last().Ended)) > overdueAfter-retireAfter
-	if due.IsZero() || unattended || !r.replaces(restore(current), c.After, due) {
+	if due.IsZero() || unattended || !r.replaces(restore(current), other, c.After, due) {
 		return due
 	}
 	return time.Time{}

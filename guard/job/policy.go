@@ -60,7 +60,7 @@ func (p policy) decide(r record, now time.Time) decision {
 		return d
 	}
 	inherited := p.join(&d)
-	p.serve(&d, r)
+	p.serve(&d, r, inherited)
 	p.inherit(&d, inherited)
 	p.retireOthers(&d)
 	d.wake = earliest(d.wake, p.calendar.next(d.record.cursor(p.calendar.id).After))
@@ -96,11 +96,14 @@ func abandoned(run runs.Run) runs.Run {
 }
 
 // serve settles the due times of this replica's own schedule. stored is the record as it was read.
-func (p policy) serve(d *decision, stored record) {
+func (p policy) serve(d *decision, stored record, inherited []runs.Cursor) {
 	job, own := d.record.Job, *d.record.cursor(p.calendar.id)
 	s := step{id: own.ID, calendar: p.calendar, after: own.After, until: d.now, older: runs.Missed}
 	if p.lost(stored) && !p.known.after.IsZero() {
 		s.after = p.known.after
+	}
+	if p.superseded(d, s, inherited) {
+		s.newest = runs.Missed
 	}
 	p.settle(d, s)
 	if !d.record.cursor(own.ID).After.After(own.After) {
