@@ -21,8 +21,10 @@ const (
 func (p policy) join(d *decision) (inherited []runs.Cursor) {
 	job, id := d.record.Job, p.calendar.id
 	deploy := !p.joined && d.record.current().ID != id
+	// Each call of RunDue is a starting replica, so callers that take turns have to give each other time.
+	inTurns := p.window > 0 && d.record.cursor(id) != nil
 	for _, c := range job.Cursors {
-		if deploy && c.ID != id && !d.record.owed(c, d.now).IsZero() {
+		if deploy && c.ID != id && (!inTurns || !retireAt(c).After(d.now)) && !d.record.owed(c, d.now).IsZero() {
 			inherited = append(inherited, c)
 		}
 	}

@@ -90,6 +90,16 @@ func TestALateFirstCallAfterAChangeOfScheduleLosesNoNight(t *testing.T) {
 	})
 }
 
+func TestCallersOfRunDueLeaveEachOthersDueTimesAlone(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		for _, at := range []string{"30m", "1h5m"} {
+			f.call(at, hourly)
+			f.call(at, cronIn(t, "2 * * * *", "UTC"))
+		}
+		assert.Equal(t, []string{"01:00 succeeded 1", "01:02 succeeded 1"}, f.history())
+	})
+}
+
 func TestARollbackAfterDowntimeRecordsWhatWasMissed(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		monthly := cronIn(t, "@monthly", "UTC")

@@ -81,7 +81,7 @@ func TestRequireSuccess(t *testing.T) {
 
 func TestRequireSuccessDoesNotWaitForTheRunsOfLaterDueTimes(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
-		f.run(hourly, takes(90*time.Minute))
+		f.run(hourly, takes(90*time.Minute+7*time.Second))
 		assert.False(t, f.call("1h10m", hourly, job.RequireSuccess()))
 		assert.Less(t, time.Since(f.start), 151*time.Minute)
 	})

@@ -15,9 +15,13 @@ func (l *ledger) judgeStatus() {
 		for len(waiting) > 0 && l.recorded(waiting[0], s.at) {
 			waiting = waiting[1:]
 		}
+		if within(l.unconfirmed, -1, s.at.Add(-1), s.at) {
+			// A lost record says nothing until a replica has written the pause back, which may be over.
+			l.check(s.state == job.Unknown || s.state == "", s.at, "the job is %q, although nobody has confirmed its pause", s.state)
+			continue
+		}
 		if s.state == job.Paused || within(l.pauses, -1, s.at.Add(-1), s.at) {
-			// A lost record says nothing until a replica has written the pause back.
-			l.check(during(l.pauses, s.at) && (s.state == job.Paused || s.state == ""), s.at, "the job is %q, want paused exactly during a pause", s.state)
+			l.check(during(l.pauses, s.at) && (s.state == job.Paused || during(l.unconfirmed, s.at)), s.at, "the job is %q, want paused exactly during a pause", s.state)
 			continue
 		}
 		for _, due := range between(waiting, span{newYear, s.at.Add(-patience)}) {

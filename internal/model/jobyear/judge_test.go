@@ -43,7 +43,9 @@ func (l *ledger) judgeDue(due time.Time) {
 		l.check(len(calls) == 0, due, "the due time ran, and is recorded as replaced")
 		return
 	}
-	if during(l.pauses, due) {
+	if during(l.unconfirmed, due) {
+		l.check(entries[0].State == job.Missed, due, "the due time is %s in a pause that may be over", entries[0].State)
+	} else if during(l.pauses, due) {
 		l.check(entries[0].State == job.Paused, due, "the due time is %s in a pause", entries[0].State)
 	}
 	for _, c := range calls {

@@ -54,7 +54,10 @@ func (w *world) loseRecord() {
 	case 1:
 		w.pause(func() {
 			w.sleepUntil(offGrid(w.now().Add(noticed))) // The replicas have to learn of the pause.
+			lost := w.now()
 			w.awaitWriteBack(w.lose(w.emptyStore))
+			require.NoError(w, job.Pause(w.Context(), w.operator))
+			w.unconfirmed = append(w.unconfirmed, span{lost, w.now()})
 		})
 	default:
 		w.lose(func() { require.NoError(w, job.Forget(w.Context(), w.operator)) })
