@@ -95,9 +95,9 @@ func TestRepeatSaysThatItCannotListTheDueTimesOfACustomSchedule(t *testing.T) {
 		f.call("1h", custom)
 		f.call("5h", custom)
 		assert.Equal(t, "2000-01-01T04:00:00Z", f.repeat(time.Time{}, nil))
-		for _, hour := range []time.Duration{3, 2} {
+		for _, due := range []time.Duration{3 * time.Hour, 2 * time.Hour} {
 			require.ErrorContains(t, job.Repeat(t.Context(), n, time.Time{}, succeed), "has left out 3 due times from")
-			f.repeat(f.start.Add(hour*time.Hour), nil)
+			f.repeat(f.start.Add(due), nil)
 		}
 		require.ErrorContains(t, job.Repeat(t.Context(), n, time.Time{}, succeed), "no due time in the last 20")
 	})
@@ -109,8 +109,8 @@ func TestManualRunsDoNotPushTheNewestDueTimeOutOfTheHistory(t *testing.T) {
 			f.run(hourly, fail)
 			f.at("30h30m")
 			f.repeat(time.Time{}, result)
-			for hour := range time.Duration(25) {
-				f.repeat(f.start.Add((hour+1)*time.Hour), nil)
+			for due := time.Hour; due <= 25*time.Hour; due += time.Hour {
+				f.repeat(f.start.Add(due), nil)
 			}
 			info := f.status()
 			assert.Len(t, info.Runs, 20)

@@ -59,11 +59,12 @@ func (c *command) showJob(info job.Info) error {
 	rows := [][]string{{"DUE", "ATTEMPT", "BEGAN", "WHERE", "TOOK", "OUTCOME"}}
 	for _, a := range info.Runs {
 		number := ""
-		if a.Repeat {
+		switch {
+		case a.Repeat:
 			number = strconv.Itoa(a.Number) + ", manual"
-		} else if a.Manual {
+		case a.Manual:
 			number = "manual"
-		} else if a.Number > 0 {
+		case a.Number > 0:
 			number = strconv.Itoa(a.Number)
 		}
 		rows = append(rows, []string{stamp(a.Due), number, relative(began(a), info.Time), c.fit(a.Holder), took(a, info.Time), outcome(a)})
