@@ -230,6 +230,22 @@ func TestTheFirstDueTimeEndsTheCoolDownOfOncePer(t *testing.T) {
 	}
 }
 
+func TestTheCoolDownOfARunThatTheRecordLacksIsLeftAlone(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		withoutRecords, err := guard.New(struct{ guard.Store }{f.store})
+		require.NoError(t, err)
+		for _, n := range []guard.Name{f.member().name, withoutRecords.Name("report")} {
+			ran, err := guard.OncePer(t.Context(), n, time.Hour, func(context.Context) error { return nil })
+			require.NoError(t, err)
+			require.True(t, ran)
+			f.at("1h")
+		}
+		f.run(hourly, succeed)
+		f.at("1h30m")
+		assert.Empty(t, f.called())
+	})
+}
+
 func TestADeadRunnerOfOncePerIsNotHealthy(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		m := f.member()
