@@ -43,7 +43,7 @@ func (p policy) join(d *decision) (inherited []runs.Cursor) {
 	own := runs.Cursor{ID: id, Text: p.calendar.text, After: after, Next: first, Polled: p.window > 0}
 	job.Cursors, d.changed = slices.Insert(job.Cursors, 0, own), true
 	// OncePer allows a tenth of a period for schedules and clocks that are not exact.
-	if moved && reached(first, d.now) && first.Sub(after) < p.calendar.gap(first)/10 {
+	if moved && reached(first, d.now) && first.Sub(after) < min(p.calendar.gap(first)/10, d.record.Last().CoolDown) {
 		p.settle(d, step{id: id, calendar: p.calendar, after: after, until: first, newest: runs.Replaced, older: runs.Replaced})
 	}
 	return inherited

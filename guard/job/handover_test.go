@@ -217,6 +217,15 @@ func TestDueTimesCountFromTheLastRunOfOncePer(t *testing.T) {
 	}
 }
 
+func TestARunOfOncePerReplacesNoDueTimeAfterItsCoolDown(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.at("1h")
+		_, err := guard.OncePer(t.Context(), f.member().name, time.Hour, func(context.Context) error { return nil })
+		require.NoError(t, err)
+		assert.True(t, f.call("2h31m", cronIn(t, "30 2 * * *", "UTC")))
+	})
+}
+
 func TestTheFirstDueTimeEndsTheCoolDownOfOncePer(t *testing.T) {
 	for result, want := range map[error][]string{nil: {"03:00"}, assert.AnError: {"02:00", "03:00"}} {
 		inFleet(t, func(t *testing.T, f *fleet) {

@@ -144,10 +144,7 @@ func (w *world) moveFromOncePer() {
 	w.lose(func() { require.NoError(w, job.Forget(w.Context(), w.operator)) })
 
 	dues, due := w.dues[w.current], w.upcoming(1)
-	period, left := due.Sub(dues[0]), due.Sub(w.now())
-	for i := range dues[1:] {
-		period = min(period, dues[i+1].Sub(dues[i]))
-	}
+	period, left := shortestGap(dues), due.Sub(w.now())
 	early := []time.Duration{0, left / 20, w.random.Duration(left - time.Minute)}
 	w.sleepUntil(due.Add(-early[w.random.IntN(len(early))]))
 	began := w.now()
@@ -162,4 +159,12 @@ func (w *world) moveFromOncePer() {
 	move := span{began, slices.MaxFunc([]time.Time{w.now(), began.Add(period / 10 * 9)}, time.Time.Compare)}
 	w.moves, w.blocked = append(w.moves, move), append(w.blocked, move)
 	w.sleepUntil(move.to)
+}
+
+func shortestGap(dues []time.Time) time.Duration {
+	gap := dues[1].Sub(dues[0])
+	for i := range dues[1:] {
+		gap = min(gap, dues[i+1].Sub(dues[i]))
+	}
+	return gap
 }

@@ -45,13 +45,14 @@ func (l *ledger) trailsLater(due time.Time, i int) bool {
 	return false
 }
 
-// ranByOncePer reports whether a due time is the first after a run of OncePer, and within a tenth of a gap.
+// ranByOncePer reports whether a due time is the first after a run of OncePer, and within
+// both a tenth of a gap and the cool-down.
 func (l *ledger) ranByOncePer(due time.Time) bool {
 	return slices.ContainsFunc(l.moves, func(move span) bool {
 		u := l.uses[slices.IndexFunc(l.uses, func(u use) bool { return u.from.After(move.from) })]
 		dues := l.dues[u.rule]
 		i := indexAfter(dues, u.from)
-		return dues[i].Equal(due) && due.Sub(u.from) < due.Sub(dues[i-1])/10
+		return dues[i].Equal(due) && due.Sub(u.from) < min(due.Sub(dues[i-1])/10, shortestGap(dues)/10*9)
 	})
 }
 
