@@ -39,12 +39,17 @@ func (r record) fading(due time.Time) bool {
 // fadeAt is half of the history, which leaves room for the entries of several decisions.
 const fadeAt = 10
 
-// entryOf returns the newest entry for a due time, or nil.
+// entryOf returns the last attempt of a due time, or else the newest entry that spans it, or nil.
+// Such an entry may be of another schedule.
 func (r record) entryOf(due time.Time) *runs.Run {
-	if i := slices.IndexFunc(r.Runs, func(run runs.Run) bool { return run.Scheduled() && run.Spans(due) }); i >= 0 {
-		return &r.Runs[i]
+	i := slices.IndexFunc(r.Runs, func(run runs.Run) bool { return run.Scheduled() && run.Attempt > 0 && run.Due.Equal(due) })
+	if i < 0 {
+		i = slices.IndexFunc(r.Runs, func(run runs.Run) bool { return run.Scheduled() && run.Spans(due) })
 	}
-	return nil
+	if i < 0 {
+		return nil
+	}
+	return &r.Runs[i]
 }
 
 func (r record) succeeded(due time.Time) bool {

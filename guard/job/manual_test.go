@@ -46,6 +46,18 @@ func TestRepeatKeepsTheDueTimeAndItsZone(t *testing.T) {
 	}
 }
 
+// The entry of the old schedule spans the due time, and has another zone.
+func TestRepeatPrefersTheAttemptToAnEntryOfAnotherSchedule(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.call("1m", cronIn(t, "30 * * * *", "Asia/Tokyo"))
+		m := f.run(hourly, fail)
+		f.at("2h40m")
+		m.stop()
+		require.Contains(t, f.history(), "02:30 replaced 3")
+		assert.Equal(t, "2000-01-01T02:00:00Z", f.repeat(time.Time{}, nil))
+	})
+}
+
 func TestASuccessfulRepeatCancelsTheRetryAndAFailedOneUsesUpNone(t *testing.T) {
 	for result, want := range map[error][]string{
 		nil:    {"01:00 failed 1", "01:00 succeeded 2"},
