@@ -72,6 +72,38 @@ func TestTheLastRunOfAJobIsShown(t *testing.T) {
 	})
 }
 
+// interrupting ends the verb during its second read of a record, as Ctrl-C may.
+type interrupting struct {
+	guard.Saver
+	cancel context.CancelFunc
+	loads  int
+}
+
+func (i *interrupting) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) {
+	if i.loads++; i.loads == 2 {
+		i.cancel()
+	}
+	return i.Saver.Load(ctx, l)
+}
+
+// The read that was cut short looked as if the record had gone, and watch printed that as a change.
+func TestWatchPrintsNothingFromALookThatWasInterrupted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memstore.New()
+		locks, err := guard.New(store)
+		require.NoError(t, err)
+		_, err = guard.OncePer(t.Context(), locks.Name("job"), time.Hour, func(context.Context) error { return nil })
+		require.NoError(t, err)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var out strings.Builder
+		c := &command{store: store, saver: &interrupting{Saver: store, cancel: cancel}, arg: "job", out: &out, hints: io.Discard}
+		_, err = c.watch(ctx)
+		require.ErrorIs(t, err, context.Canceled)
+		assert.Equal(t, 1, strings.Count(out.String(), "\n"), out.String())
+	})
+}
+
 func TestTheAgeOfALeaseIsNotReadFromItsToken(t *testing.T) {
 	var out strings.Builder
 	(&command{out: &out}).table([]lock{

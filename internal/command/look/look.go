@@ -220,6 +220,7 @@ func (c *command) look(ctx context.Context, name string) (l lock, err error) {
 	slices.SortFunc(l.holders, func(a, b guard.State) int { return cmp.Compare(a.Token, b.Token) })
 	if err == nil {
 		l.run, l.job = c.loadRun(ctx, l)
+		err = context.Cause(ctx) // A read that was cut short must not look as if there were no record.
 	}
 	if len(l.holders) == 0 && l.run == nil && l.job == nil { // It may be a misplaced address.
 		l.name = cli.MaskAddress(name)
