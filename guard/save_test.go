@@ -59,7 +59,8 @@ func TestALeaseWithAnUnconfirmedSaveIsNotPassedOn(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		n := newGuard(t, &unlucky{Store: memstore.New(), mishap: mishap{cancels: true, late: time.Second}, nth: 2, cancel: cancel}).Name("x")
+		// The write is the third request, after the acquisition and the read that rules out a record.
+		n := newGuard(t, &unlucky{Store: memstore.New(), mishap: mishap{cancels: true, late: time.Second}, nth: 3, cancel: cancel}).Name("x")
 		var first sync.WaitGroup
 		first.Go(func() { guard.Do(ctx, n, func(ctx context.Context) error { return guard.Save(ctx, n, time.Hour, 1) }) })
 		synctest.Wait()
