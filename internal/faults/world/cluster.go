@@ -2,10 +2,9 @@ package world
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -42,6 +41,9 @@ func (w *World) shard(n int) (master, replica int) {
 // shardFailOver makes a replica a master. It takes one shard after the other:
 // masters vote about one again only after twice the node timeout.
 func (w *World) shardFailOver(kill bool) (string, error) {
+	if _, err := w.agree(); err != nil {
+		return "", err
+	}
 	w.turn++
 	old, next := w.shard(w.turn % shards)
 	how := []any{"CLUSTER", "FAILOVER"}
@@ -97,95 +99,33 @@ func (w *World) settled(old, next int) (back bool, err error) {
 // migrate moves the slot of a name, with all its keys, to another master.
 func (w *World) migrate(r *rand.Rand) (string, error) {
 	name := draw.Pick(r, w.Names...)
-	var masters []int
-	for n := range shards {
-		m, _ := w.shard(n)
-		masters = append(masters, m)
-	}
-	if err := w.adopt(); err != nil {
-		return "", err
-	}
-	slot, ids := int64(0), map[int]string{}
-	for _, m := range masters {
-		if err := w.await(m, "CLUSTER", "cluster_state:ok", "INFO"); err != nil {
-			return "", err
-		}
-		err := w.admin(m, func(ctx context.Context, c *redis.Client) (err error) {
-			if slot, err = c.ClusterKeySlot(ctx, "lock:{"+name+"}").Result(); err != nil {
-				return err
-			}
-			ids[m], err = c.ClusterMyID(ctx).Result()
-			return err
-		})
-		if err != nil {
-			return "", err
-		}
-	}
-	from, err := w.owner(masters, slot)
+	masters, err := w.agree()
 	if err != nil {
 		return "", err
 	}
-	to := masters[r.IntN(shards)]
-	for to == from {
-		to = masters[r.IntN(shards)]
+	slot, err := strconv.Atoi(w.says(0, "CLUSTER", "KEYSLOT", "lock:{"+name+"}"))
+	if err != nil {
+		return "", fmt.Errorf("world: the slot of %s: %w", name, err)
 	}
-	err = w.do(to, "CLUSTER", "SETSLOT", slot, "IMPORTING", ids[from])
+	from := masters[masters.owner(slot)]
+	to := draw.Pick(r, masters...)
+	for to.id == from.id {
+		to = draw.Pick(r, masters...)
+	}
+	err = w.do(to.server, "CLUSTER", "SETSLOT", slot, "IMPORTING", from.id)
 	if err == nil {
-		err = w.do(from, "CLUSTER", "SETSLOT", slot, "MIGRATING", ids[to])
+		err = w.do(from.server, "CLUSTER", "SETSLOT", slot, "MIGRATING", to.id)
 	}
 	if err == nil {
 		time.Sleep(draw.Between(r, 0, w.TTL/4)) // clients are sent back and forth meanwhile
-		err = w.carry(from, to, int(slot))
+		err = w.carry(from.server, to.server, slot)
 	}
-	for _, m := range []int{to, from, masters[0], masters[1], masters[2]} {
+	for _, m := range append(slotMap{to, from}, masters...) {
 		if err == nil {
-			err = w.do(m, "CLUSTER", "SETSLOT", slot, "NODE", ids[to])
+			err = w.do(m.server, "CLUSTER", "SETSLOT", slot, "NODE", to.id)
 		}
 	}
-	return fmt.Sprintf("slot %d from server %d to %d", slot, from, to), err
-}
-
-// adopt gives slots that nobody has to a master, as an operator would: a failover may forget one that
-// had just moved, and the whole Cluster is down then.
-func (w *World) adopt() error {
-	m, _ := w.shard(0)
-	return w.admin(m, func(ctx context.Context, c *redis.Client) error {
-		list, err := c.ClusterSlots(ctx).Result() //nolint:staticcheck // Redis 6 has no CLUSTER SHARDS
-		if err != nil {
-			return err
-		}
-		slices.SortFunc(list, func(a, b redis.ClusterSlot) int { return a.Start - b.Start })
-		next := 0
-		for _, part := range append(list, redis.ClusterSlot{Start: 1 << 14}) {
-			if next < part.Start {
-				if err := c.ClusterAddSlotsRange(ctx, next, part.Start-1).Err(); err != nil {
-					return err
-				}
-			}
-			next = part.End + 1
-		}
-		return nil
-	})
-}
-
-// owner finds the master that a slot belongs to.
-func (w *World) owner(masters []int, slot int64) (int, error) {
-	found := -1
-	err := w.admin(masters[0], func(ctx context.Context, c *redis.Client) error {
-		list, err := c.ClusterSlots(ctx).Result() //nolint:staticcheck // Redis 6 has no CLUSTER SHARDS
-		for _, part := range list {
-			for _, m := range masters {
-				if int64(part.Start) <= slot && slot <= int64(part.End) && part.Nodes[0].Addr == w.Servers[m].Addr() {
-					found = m
-				}
-			}
-		}
-		return err
-	})
-	if err == nil && found < 0 {
-		err = errors.New("world: nobody has the slot")
-	}
-	return found, err
+	return fmt.Sprintf("slot %d from server %d to %d", slot, from.server, to.server), err
 }
 
 // carry moves all keys of a slot.

@@ -88,13 +88,6 @@ func (w *World) Heal() error {
 	if w.masters == nil {
 		return nil
 	}
-	if err := w.adopt(); err != nil {
-		return err
-	}
-	for i := range w.Servers {
-		if err := w.await(i, "CLUSTER", "cluster_state:ok", "INFO"); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := w.agree()
+	return err
 }
