@@ -53,12 +53,12 @@ func (p policy) recall(d *decision) {
 		job.Since, job.Forgotten, d.changed = d.now, p.known.deleted, true
 	}
 	if d.record.blank = false; lost && !job.Forgotten {
-		p.known.writeBack(d)
+		p.known.writeBack(d, p.calendar)
 	}
 }
 
 // writeBack adds the facts that are newer than those in the record.
-func (m memory) writeBack(d *decision) {
+func (m memory) writeBack(d *decision, c calendar) {
 	job := d.record.Job
 	if m.job.LastSuccess.After(job.LastSuccess) {
 		job.LastSuccess, d.changed = m.job.LastSuccess, true
@@ -67,21 +67,42 @@ func (m memory) writeBack(d *decision) {
 		job.Pause, job.Resumed, d.changed = m.job.Pause, m.job.Resumed, true
 		job.Pause.Doubtful = d.record.paused()
 	}
-	last := m.last
-	if slices.ContainsFunc(d.record.Runs, func(run runs.Run) bool {
-		return run.Due.After(last.Due) && !run.Excused() || !run.Began.Before(last.Began) && (run.Attempt > 0 || last.Attempt == 0)
-	}) {
+	if job.Open.Due.IsZero() && m.stillOpen(d.record, c) {
+		job.Open, d.changed = m.job.Open, true
+	}
+	m.writeBackLast(d)
+}
+
+// stillOpen reports whether the remembered retry or interrupted run is still to be made. It is not if
+// the record has as recent an attempt of it, or has gone on to the next due time.
+func (m memory) stillOpen(r record, c calendar) bool {
+	open := m.job.Open
+	return !open.Due.IsZero() && !slices.ContainsFunc(r.Runs, func(run runs.Run) bool {
+		attempted := run.Due.Equal(open.Due) && run.Attempt > 0 && (run.Attempt >= open.Attempts || !run.Began.Before(m.last.Began))
+		return run.Scheduled() && !run.Excused() && (attempted || reached(c.next(open.Due), run.Due))
+	})
+}
+
+// writeBackLast puts the remembered outcome behind the entries that are newer. Only one for the same
+// due time makes it obsolete.
+func (m memory) writeBackLast(d *decision) {
+	last, position := m.last, 0
+	if !last.Begun() || last.Scheduled() && !last.Due.After(d.record.Job.Horizon) {
 		return
+	}
+	for i, run := range d.record.Runs {
+		later := !run.Began.Before(last.Began) && (run.Attempt > 0 || last.Attempt == 0)
+		if later && run.Spans(last.Due) {
+			return
+		}
+		if later || run.Due.After(last.Due) && !run.Excused() {
+			position = i + 1
+		}
 	}
 	if last.State == runs.Running {
 		last.State, last.Ended, last.Error = runs.Unknown, d.now, lostRecord
 		d.closed = append(d.closed, last)
 	}
-	if last.Begun() {
-		d.record.Add(last)
-		d.changed = true
-	}
-	if job.Open.Due.IsZero() && !m.job.Open.Due.IsZero() {
-		job.Open, d.changed = m.job.Open, true
-	}
+	d.record.Insert(position, last)
+	d.changed = true
 }

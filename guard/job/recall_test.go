@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/retry"
 )
 
 // volatile is a store that can restart without its data.
@@ -173,6 +174,65 @@ func TestARunThatLosesItsRecordIsRepeated(t *testing.T) {
 		f.at("1h5m")
 		assert.Equal(t, []string{"01:00 dead 1", "01:00 succeeded 2"}, f.history())
 	})
+}
+
+// Any newer entry used to suppress the write-back, although it said nothing about 01:00.
+func TestARunThatLosesItsRecordIsRepeatedAfterAnotherRun(t *testing.T) {
+	for name, other := range map[string]func(*fleet){
+		"01:05": func(f *fleet) { require.NoError(f.t, job.RunNow(f.t.Context(), f.member().name, succeed)) },
+		"01:06": func(f *fleet) { f.run(cronIn(f.t, "6 1 * * *", "UTC"), succeed) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
+				runner := f.run(hourly, takes(20*time.Minute))
+				f.at("1h5m")
+				runner.cut.Store(true)
+				restart()
+				other(f)
+				f.at("1h7m")
+				runner.cut.Store(false)
+				f.at("1h50m")
+				assert.Equal(t, []string{"01:00 dead 1", name + " succeeded 1", "01:00 succeeded 2"}, f.history())
+			})
+		})
+	}
+}
+
+func TestAManualRunAfterALostRecordKeepsThePendingRetry(t *testing.T) {
+	inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
+		f.run(hourly, func(context.Context, time.Time) error { return assert.AnError }, job.Retry(retry.Constant(20*time.Minute)))
+		f.at("1h11m")
+		restart()
+		require.NoError(t, job.RunNow(t.Context(), f.member().name, succeed))
+		f.at("1h30m")
+		assert.Equal(t, []string{"01:00 failed 1", "01:11 succeeded 1", "01:00 failed 2"}, f.history())
+	})
+}
+
+func TestARetryIsNotWrittenBackOnceTheRecordHasGoneFurther(t *testing.T) {
+	for name, tc := range map[string]struct {
+		lostAt, backAt string
+		history        []string
+	}{
+		"the retry has succeeded":    {"1h30m", "1h40m", []string{"01:00 succeeded 2"}},
+		"the next due time has come": {"2h10m", "2h20m", []string{"01:00 failed 1", "02:00 succeeded 1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
+				again := job.Retry(retry.Constant(20 * time.Minute))
+				stale := f.run(hourly, func(context.Context, time.Time) error { return assert.AnError }, again)
+				f.at("1h10m")
+				stale.cut.Store(true)
+				f.run(hourly, succeed, again)
+				f.at(tc.lostAt)
+				restart()
+				f.at(tc.backAt)
+				stale.cut.Store(false)
+				time.Sleep(10 * time.Minute)
+				assert.Equal(t, tc.history, f.history())
+			})
+		})
+	}
 }
 
 func TestAStandbyDoesNotGuessHowARunHasEnded(t *testing.T) {

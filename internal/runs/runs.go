@@ -44,7 +44,7 @@ func StateOf[Verdict ~string](v Verdict) State {
 }
 
 // Record is the history of one job.
-type Record struct { //nolint:recvcheck // Only Add changes it, and With relies on its copy.
+type Record struct { //nolint:recvcheck // Only Add and Insert change it, and With relies on its copy.
 	Format int   `json:"holdfast_runs"`
 	Runs   []Run `json:"runs"` // the newest first
 	Job    *Job  `json:"job,omitempty"`
@@ -111,9 +111,12 @@ func (r Record) With(run Run) (string, error) {
 
 // Add makes run the newest entry, and drops the oldest if the history is full. However many manual
 // runs follow, a job keeps the last word on its newest due time.
-func (r *Record) Add(run Run) {
+func (r *Record) Add(run Run) { r.Insert(0, run) }
+
+// Insert is Add for a run that is older than the first i entries.
+func (r *Record) Insert(i int, run Run) {
 	run.Error = Shorten(run.Error)
-	r.Runs = append([]Run{run}, r.Runs...)
+	r.Runs = slices.Concat(r.Runs[:i], []Run{run}, r.Runs[i:])
 	for len(r.Runs) > maxRuns {
 		drop := len(r.Runs) - 1
 		if r.decisive(drop) {
