@@ -15,7 +15,7 @@ import (
 // The run is recorded as manual and is never repeated. It replaces no scheduled run: one that comes
 // due meanwhile begins afterwards. To make up a run that has failed, use [Repeat].
 func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due time.Time) error) error {
-	return runByHand(ctx, n, fn, func(_ *replica, d *decision) error {
+	return runByHand(ctx, n, fn, false, func(_ *replica, d *decision) error {
 		if d.run.Due = d.now; d.record.blank && d.record.Format == 0 {
 			d.record.Job.Since = d.now
 		}
@@ -35,7 +35,7 @@ func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due 
 // It returns [guard.ErrInvalid] without calling fn if there is nothing to select, or if due is no
 // due time of the job or is still to be taken by a replica. Otherwise it returns as [RunNow] does.
 func Repeat(ctx context.Context, n guard.Name, due time.Time, fn func(ctx context.Context, due time.Time) error) error {
-	return runByHand(ctx, n, fn, func(r *replica, d *decision) error {
+	return runByHand(ctx, n, fn, true, func(r *replica, d *decision) error {
 		if d.record.blank {
 			return errNoJob(n)
 		}
@@ -49,15 +49,18 @@ func Repeat(ctx context.Context, n guard.Name, due time.Time, fn func(ctx contex
 		} else if !rec.passed(due) {
 			return invalid("%s is no due time of %q, or one that no replica has taken yet", due.Format(time.RFC3339Nano), n)
 		}
-		d.run, d.repeat, r.calendar.zone = runs.Open{Due: due, Attempts: rec.attempts(due)}, true, rec.zoneOf(due)
+		d.run, r.calendar.zone = runs.Open{Due: due, Attempts: rec.attempts(due)}, rec.zoneOf(due)
 		return nil
 	})
 }
 
 // runByHand makes the attempt that choose puts into the decision.
-func runByHand(ctx context.Context, n guard.Name, fn func(context.Context, time.Time) error, choose func(*replica, *decision) error) (err error) {
+func runByHand(ctx context.Context, n guard.Name, fn func(context.Context, time.Time) error, repeat bool, choose func(*replica, *decision) error) (err error) {
 	defer func() { guard.ReportEnd(ctx, n, err) }()
 	r, err := newReplica(ctx, n, fn)
+	if err == nil && repeat {
+		err = r.refuseOncePer(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -65,7 +68,7 @@ func runByHand(ctx context.Context, n guard.Name, fn func(context.Context, time.
 	err = guard.Do(ctx, n, func(ctx context.Context) error {
 		res = r.hold(ctx, func(rec record, now time.Time) (decision, error) {
 			d := takeOver(rec, now)
-			d.manual = true
+			d.manual, d.repeat = true, repeat
 			err := choose(r, &d)
 			return d, err
 		})

@@ -10,7 +10,7 @@ import (
 // Pause stops all replicas from running the job until [Resume]. It waits for a run in progress as
 // [guard.Do] does, so none is running when it returns nil. [Status] then shows [Paused], with the
 // time and the [guard.Label] of n. Pausing a paused job only confirms the pause, as is necessary after
-// a lost record. A name without a job's record is a [guard.ErrInvalid].
+// a lost record. A name without a job's record, or with only that of [guard.OncePer], is a [guard.ErrInvalid].
 //
 // Due times that nobody has begun are recorded as paused and are not made up. [RunNow] and [Repeat]
 // still work. A replica of release 721cc7e ignores a pause, and ends it at its next due time.
@@ -60,6 +60,9 @@ func (r record) pausedState() runs.State {
 func edit(ctx context.Context, n guard.Name, change func(d *decision, label string)) (err error) {
 	defer func() { guard.ReportEnd(ctx, n, err) }()
 	r, err := newOperator(ctx, n)
+	if err == nil {
+		err = r.refuseOncePer(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -75,6 +78,16 @@ func edit(ctx context.Context, n guard.Name, change func(d *decision, label stri
 		change(&d, r.about.Label)
 		return r.commit(ctx, d.record, d.closed)
 	})
+}
+
+// refuseOncePer returns an error if no schedule has taken the job over from OncePer yet. It reads
+// without the lock, which the cool-down of OncePer may block for a whole period.
+func (r *replica) refuseOncePer(ctx context.Context) error {
+	rec, err := r.load(ctx)
+	if err == nil && rec.blank && rec.ofOncePer() {
+		return invalid("%q has only the record of OncePer; a schedule takes it over by its first due time", r.name)
+	}
+	return err
 }
 
 func errNoJob(n guard.Name) error { return invalid("no job %q has a record in this store", n) }

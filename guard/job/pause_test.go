@@ -131,3 +131,23 @@ func TestPauseAndResumeRefuseANameWithoutAJob(t *testing.T) {
 		assert.Empty(t, f.status().State)
 	})
 }
+
+// These calls used to wait for the rest of the cool-down, only to be refused then.
+func TestOperatorsAreRefusedAtOnceUntilAScheduleHasTakenOverFromOncePer(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		n := f.member().name
+		f.at("2h30m")
+		_, err := guard.OncePer(t.Context(), n, 24*time.Hour, func(context.Context) error { return nil })
+		require.NoError(t, err)
+		f.run(cronIn(t, "30 2 * * *", "UTC"), succeed)
+		f.at("10h")
+		asked := time.Now()
+		for _, err := range []error{job.Pause(t.Context(), n), job.Resume(t.Context(), n), job.Repeat(t.Context(), n, time.Time{}, succeed)} {
+			require.ErrorIs(t, err, guard.ErrInvalid)
+			require.ErrorContains(t, err, "only the record of OncePer")
+		}
+		assert.Zero(t, time.Since(asked))
+		f.at("27h")
+		assert.NoError(t, job.Pause(t.Context(), n))
+	})
+}
