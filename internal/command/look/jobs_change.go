@@ -15,7 +15,10 @@ import (
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
-const forgetWithin = 5 * time.Second
+const (
+	forgetWithin = 5 * time.Second
+	changeTTL    = 30 * time.Second // of the lock under which a job is changed, unless the store allows less
+)
 
 // jobFlags are the flags that only "holdfast jobs" has.
 type jobFlags struct {

@@ -104,7 +104,7 @@ func Main(verb string, args []string) int {
 	store, err := stores.Open(c.config)
 	if err == nil {
 		defer store.Close()
-		err = c.use(store.Locks)
+		err = c.use(store.Locks, guard.TTL(min(changeTTL, cmp.Or(store.MaxTTL, changeTTL))))
 	}
 	if err != nil {
 		return cli.Fail(os.Stderr, cli.Usage, "%s: %v", verb, err)
@@ -128,11 +128,11 @@ func Main(verb string, args []string) int {
 }
 
 // use sets the store on which the verbs work.
-func (c *command) use(store guard.Store) (err error) {
+func (c *command) use(store guard.Store, opts ...guard.Option) (err error) {
 	c.backend = store
 	c.store, _ = guard.As[guard.Inspector](store)
 	c.saver, _ = guard.As[guard.Saver](store)
-	c.locks, err = guard.New(store)
+	c.locks, err = guard.New(store, opts...)
 	return err
 }
 

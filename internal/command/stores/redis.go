@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -41,13 +42,14 @@ type redisServer struct {
 	address Address
 	client  redis.UniversalClient
 	options []redisstore.Option
+	maxTTL  time.Duration // zero unless the address sets it
 	store   *redisstore.Store
 }
 
 type connectHook = func(context.Context, *redis.Conn) error
 
 func newRedis(a Address, onConnect connectHook, options ...redisstore.Option) (*redisServer, error) {
-	more, err := takeStoreOptions(a.Query)
+	more, maxTTL, err := takeStoreOptions(a.Query)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +64,7 @@ func newRedis(a Address, onConnect connectHook, options ...redisstore.Option) (*
 			}
 		}
 	}
-	r := &redisServer{address: a, options: append(more, options...)}
+	r := &redisServer{address: a, options: append(more, options...), maxTTL: maxTTL}
 	if r.client, err = redisClient(a, onConnect); err != nil {
 		return nil, errors.New("the Redis client refuses this URL; a socket cannot be a Sentinel or a Cluster")
 	}
@@ -74,24 +76,23 @@ func newRedis(a Address, onConnect connectHook, options ...redisstore.Option) (*
 }
 
 // takeStoreOptions removes the parameters that are for redisstore and not for the client.
-func takeStoreOptions(q url.Values) (options []redisstore.Option, err error) {
+func takeStoreOptions(q url.Values) (options []redisstore.Option, maxTTL time.Duration, err error) {
 	if q.Has("replicas") {
 		n, err := strconv.Atoi(q.Get("replicas"))
 		if err != nil {
-			return nil, errors.New("the parameter replicas: want a whole number")
+			return nil, 0, errors.New("the parameter replicas: want a whole number")
 		}
 		options = append(options, redisstore.Replicas(n))
 	}
 	if q.Has("max_ttl") {
-		d, err := cli.ParseDuration(q.Get("max_ttl"))
-		if err != nil {
-			return nil, fmt.Errorf("the parameter max_ttl: %w", err)
+		if maxTTL, err = cli.ParseDuration(q.Get("max_ttl")); err != nil {
+			return nil, 0, fmt.Errorf("the parameter max_ttl: %w", err)
 		}
-		options = append(options, redisstore.RestartGrace(), redisstore.MaxTTL(d))
+		options = append(options, redisstore.RestartGrace(), redisstore.MaxTTL(maxTTL))
 	}
 	q.Del("replicas")
 	q.Del("max_ttl")
-	return options, nil
+	return options, maxTTL, nil
 }
 
 // checkRedis finds what go-redis would refuse or ignore. It tries one parameter at a time, since

@@ -51,7 +51,7 @@ func (r *redisServer) discover() *Store {
 		}
 		return r.client
 	}
-	return &Store{Locks: locks, Redis: []func(context.Context) redis.UniversalClient{client}, Close: func() {
+	return &Store{Locks: locks, MaxTTL: r.maxTTL, Redis: []func(context.Context) redis.UniversalClient{client}, Close: func() {
 		_ = r.client.Close()
 		if c := cluster.Load(); c != nil {
 			_ = c.Close()

@@ -38,6 +38,9 @@ func openRedlock(c Config, addresses []Address) (_ *Store, err error) {
 			return nil, fmt.Errorf("URL %d: %w", i+1, err)
 		}
 		q.clients, nodes = append(q.clients, r.client), append(nodes, countedNode{r.store, &q.calls})
+		if r.maxTTL > 0 && (s.MaxTTL == 0 || r.maxTTL < s.MaxTTL) {
+			s.MaxTTL = r.maxTTL
+		}
 		s.Redis = append(s.Redis, func(context.Context) redis.UniversalClient { return r.client })
 	}
 	s.Locks, err = redlock.New(nodes)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -61,6 +62,9 @@ type Store struct {
 
 	// Exclusive is set if the store has no shared locks.
 	Exclusive bool
+
+	// MaxTTL is the longest TTL that the address allows, or zero if it sets no limit.
+	MaxTTL time.Duration
 
 	// Exec runs an SQL script in the Dialect. Both are unset unless the store is a database.
 	Dialect string
