@@ -282,3 +282,20 @@ func TestTheCoolDownOfOncePerBlocksNothingBeforeTheFirstDueTime(t *testing.T) {
 		assert.Equal(t, "30 2 * * * (UTC)", f.status().Schedule)
 	})
 }
+
+func TestARecentRunOfThePreviousScheduleSatisfiesALateFirstCall(t *testing.T) {
+	for _, tc := range []struct {
+		cron, at string
+		runs     bool
+	}{
+		{"59 13 * * *", "14h5m", false},
+		{"1 14 * * *", "14h5m", true},
+	} {
+		t.Run(tc.cron, func(t *testing.T) {
+			inFleet(t, func(t *testing.T, f *fleet) {
+				require.True(t, f.call("2h", cronIn(t, "0 2 * * *", "UTC")))
+				assert.Equal(t, tc.runs, f.call(tc.at, cronIn(t, tc.cron, "UTC"), job.CatchUp(6*time.Hour), job.RequireSuccess()))
+			})
+		})
+	}
+}
