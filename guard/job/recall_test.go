@@ -251,6 +251,22 @@ func TestAStandbyDoesNotGuessHowARunHasEnded(t *testing.T) {
 	})
 }
 
+func TestARunThatHasLeftTheHistoryIsNotWrittenBack(t *testing.T) {
+	inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
+		f.run(hourly, takes(time.Minute))
+		f.at("1h")
+		standby := f.run(hourly, succeed)
+		standby.cut.Store(true)
+		f.at("1h30m")
+		restart()
+		f.at("24h30m")
+		standby.cut.Store(false)
+		f.at("24h40m")
+		assert.Empty(t, f.reported(guard.JobDied))
+		assert.Equal(t, job.Succeeded, f.status().State)
+	})
+}
+
 func TestAFailoverToAnOlderRecordRepeatsNothing(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		n := f.run(hourly, succeed).name
