@@ -44,6 +44,32 @@ func TestNoDueTimeRunsTwiceBesideAReleaseWithAnotherSchedule(t *testing.T) {
 	}
 }
 
+// dailyFrom is due at its time, and every 24 hours before and after.
+type dailyFrom time.Time
+
+func (d dailyFrom) Next(t time.Time) time.Time {
+	const day = 24 * time.Hour
+	offset := time.Time(d).Sub(time.Time(d).Truncate(day))
+	return t.Add(-offset).Truncate(day).Add(day + offset)
+}
+
+func TestANewScheduleDoesNotRepeatADueTimeThatAReleaseHasRun(t *testing.T) {
+	p := startPair(t, startRedis(t), "721cc7e", current)
+	req := p.job("shared")
+	req.Op, req.Period = protocol.RunBriefJob, 2*time.Second
+	name := p.ownName(req)
+	due, err := time.Parse(time.RFC3339Nano, p.a.enter(req).Value)
+	require.NoError(t, err)
+
+	var called []int64
+	_, err = job.RunDue(t.Context(), name, dailyFrom(due), func(_ context.Context, due time.Time) error {
+		called = append(called, due.UnixNano())
+		return nil
+	}, job.RequireSuccess())
+	require.NoError(t, err)
+	require.NotContains(t, called, due.UnixNano())
+}
+
 // The upgrade page says that the release keeps the new entries, but ends a pause.
 func TestAReleaseKeepsRepeatsAndPausedDueTimesButEndsAPause(t *testing.T) {
 	p := startPair(t, startRedis(t), "721cc7e", current)
