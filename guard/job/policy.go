@@ -46,7 +46,7 @@ type decision struct {
 // decide is a pure function. It assumes that nobody else holds the lock.
 func (p policy) decide(r record, now time.Time) decision {
 	d := takeOver(r, now)
-	p.recall(&d)
+	p.recall(&d, r)
 	job, active := d.record.Job, !d.record.paused()
 	if p.atMostOnce && job.Open.Attempts > 0 {
 		job.Open, d.changed = runs.Open{}, true

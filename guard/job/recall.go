@@ -38,18 +38,34 @@ func (p policy) lost(r record) bool {
 // setBack reports whether the store has returned to an older record, as after a failover.
 func (p policy) setBack(r record) bool {
 	own := r.cursor(p.calendar.id)
-	return own != nil && own.After.Before(p.known.after)
+	return own != nil && own.After.Before(p.known.after) || p.known.ahead(r, runs.Running)
+}
+
+// ahead reports whether the remembered attempt has ended, and r has only an earlier attempt of its due
+// time, or has the same one in one of the given states. The start of an attempt may be taken back, so
+// one that is still running proves nothing.
+func (m memory) ahead(r record, open ...runs.State) bool {
+	last, entry := m.last, r.entryOf(m.last.Due)
+	if entry == nil || entry.Attempt == 0 || !last.Scheduled() || last.State == runs.Running || last.State == entry.State && sameAttempt(last, *entry) {
+		return false
+	}
+	return entry.Attempt < last.Attempt && entry.Began.Before(last.Began) || sameAttempt(last, *entry) && slices.Contains(open, entry.State)
+}
+
+func sameAttempt(a, b runs.Run) bool {
+	return a.Token == b.Token && a.Began.Equal(b.Began) && a.Due.Equal(b.Due)
 }
 
 // recall starts a record, and completes one that was lost from this replica's memory.
-func (p policy) recall(d *decision) {
-	job, lost := d.record.Job, p.lost(d.record)
+// stored is the record as it was read.
+func (p policy) recall(d *decision, stored record) {
+	job, lost := d.record.Job, p.lost(stored)
 	switch {
 	case d.record.blank && !lost && d.record.Format != 0: // OncePer has kept the history.
 	case d.record.blank && !lost && (!p.atMostOnce || p.window > 0):
 		// This replica cannot tell a new job from a lost record, and a new job has to run.
 		job.Since, job.Forgotten = p.from.Add(-p.window), p.known.deleted
-	case d.record.blank || p.setBack(d.record):
+	case d.record.blank || p.setBack(stored):
 		job.Since, job.Forgotten, d.changed = d.now, p.known.deleted, true
 	}
 	if d.record.blank = false; lost && !job.Forgotten {
@@ -67,6 +83,14 @@ func (m memory) writeBack(d *decision, c calendar) {
 		job.Pause, job.Resumed, d.changed = m.job.Pause, m.job.Resumed, true
 		job.Pause.Doubtful = d.record.paused()
 	}
+	// Dead and unknown are what others conclude from an attempt without an outcome.
+	if m.last.State != runs.Unknown && m.ahead(d.record, runs.Dead, runs.Unknown) {
+		isGuess := func(run runs.Run) bool { return sameAttempt(run, m.last) }
+		d.record.Runs, d.closed = slices.DeleteFunc(d.record.Runs, isGuess), slices.DeleteFunc(d.closed, isGuess)
+		if job.Open.Due.Equal(m.last.Due) {
+			job.Open = runs.Open{}
+		}
+	}
 	if job.Open.Due.IsZero() && m.stillOpen(d.record, c) {
 		job.Open, d.changed = m.job.Open, true
 	}
@@ -79,6 +103,7 @@ func (m memory) stillOpen(r record, c calendar) bool {
 	open := m.job.Open
 	return !open.Due.IsZero() && !slices.ContainsFunc(r.Runs, func(run runs.Run) bool {
 		attempted := run.Due.Equal(open.Due) && run.Attempt > 0 && (run.Attempt >= open.Attempts || !run.Began.Before(m.last.Began))
+		attempted = attempted && (!run.Manual || run.State == runs.Succeeded) // A failed Repeat uses up no attempt.
 		return run.Scheduled() && !run.Excused() && (attempted || reached(c.next(open.Due), run.Due))
 	})
 }
