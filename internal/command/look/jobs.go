@@ -56,6 +56,9 @@ func (c *command) jobs(ctx context.Context) (int, error) {
 	switch {
 	case err != nil:
 		return cli.OK, err
+	case len(found) == 0 && (c.pause || c.resume):
+		return cli.Failed, fmt.Errorf("no job %q has a record on this server and under this prefix; "+
+			"after a move from once or OncePer it gets one by its first due time", c.arg)
 	case len(found) == 0 && (c.changes() || c.check && c.arg != "*"):
 		return cli.Failed, fmt.Errorf("no job %q has a record on this server and under this prefix", c.arg)
 	case len(found) == 0:

@@ -33,3 +33,14 @@ func TestJobsChangesAJobOnAStoreWithAShortMaxTTL(t *testing.T) {
 		})
 	}
 }
+
+func TestJobsSaysWhyANameOfOnceCannotBePaused(t *testing.T) {
+	t.Parallel()
+	s := newShelf(t)
+	code, _, says := s.run("once", "--every", "1h", "report", "--", "true")
+	require.Zero(t, code, says)
+
+	code, _, says = s.run("jobs", "--pause", "report")
+	assert.Equal(t, 1, code)
+	assert.Contains(t, says, "after a move from once")
+}
