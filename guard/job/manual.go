@@ -37,7 +37,7 @@ func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due 
 func Repeat(ctx context.Context, n guard.Name, due time.Time, fn func(ctx context.Context, due time.Time) error) error {
 	return runByHand(ctx, n, fn, true, func(r *replica, d *decision) error {
 		if d.record.blank {
-			return errNoJob(n)
+			return d.record.errNoJob(n)
 		}
 		d.settlePause()
 		rec, due := d.record, due.UTC()
@@ -58,14 +58,15 @@ func Repeat(ctx context.Context, n guard.Name, due time.Time, fn func(ctx contex
 func runByHand(ctx context.Context, n guard.Name, fn func(context.Context, time.Time) error, repeat bool, choose func(*replica, *decision) error) (err error) {
 	defer func() { guard.ReportEnd(ctx, n, err) }()
 	r, err := newReplica(ctx, n, fn)
-	if err == nil && repeat {
-		err = r.refuseOncePer(ctx)
-	}
 	if err != nil {
 		return err
 	}
 	var res result
-	err = guard.Do(ctx, n, func(ctx context.Context) error {
+	do := guard.Do
+	if repeat {
+		do = doOnJob
+	}
+	err = do(ctx, n, func(ctx context.Context) error {
 		res = r.hold(ctx, func(rec record, now time.Time) (decision, error) {
 			d := takeOver(rec, now)
 			d.manual, d.repeat = true, repeat

@@ -2,6 +2,8 @@ package job
 
 import (
 	"context"
+	"sync"
+	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/runs"
@@ -60,19 +62,16 @@ func (r record) pausedState() runs.State {
 func edit(ctx context.Context, n guard.Name, change func(d *decision, label string)) (err error) {
 	defer func() { guard.ReportEnd(ctx, n, err) }()
 	r, err := newOperator(ctx, n)
-	if err == nil {
-		err = r.refuseOncePer(ctx)
-	}
 	if err != nil {
 		return err
 	}
-	return guard.Do(ctx, n, func(ctx context.Context) error {
+	return doOnJob(ctx, n, func(ctx context.Context) error {
 		rec, err := r.load(ctx)
 		if err != nil {
 			return err
 		}
 		if rec.blank {
-			return errNoJob(n)
+			return rec.errNoJob(n)
 		}
 		d := takeOver(rec, r.clock.now())
 		change(&d, r.about.Label)
@@ -80,14 +79,36 @@ func edit(ctx context.Context, n guard.Name, change func(d *decision, label stri
 	})
 }
 
-// refuseOncePer returns an error if no schedule has taken the job over from OncePer yet. It reads
-// without the lock, which the cool-down of OncePer may block for a whole period.
-func (r *replica) refuseOncePer(ctx context.Context) error {
-	rec, err := r.load(ctx)
-	if err == nil && rec.blank && rec.ofOncePer() {
-		return invalid("%q has only the record of OncePer; a schedule takes it over by its first due time", r.name)
-	}
-	return err
+// doOnJob is guard.Do for work that needs an existing job. The cool-down of OncePer may block the lock
+// for a whole period, so a call that has to wait reads the record meanwhile, and gives up if it is OncePer's.
+func doOnJob(ctx context.Context, n guard.Name, fn func(context.Context) error) error {
+	waiting, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	reading, cancel := context.WithCancel(ctx)
+	var reader sync.WaitGroup
+	endRead := func() { cancel(); reader.Wait() }
+	defer endRead()
+	reader.Go(func() {
+		select {
+		case <-reading.Done():
+			return
+		case <-time.After(minPoll):
+		}
+		saved, _ := guard.LoadSaved(reading, n) // Do reports a store that does not answer.
+		if rec, err := parse(n.String(), saved.Value); err == nil && rec.blank && rec.ofOncePer() {
+			giveUp(rec.errNoJob(n))
+		}
+	})
+	return guard.Do(waiting, n, func(ctx context.Context) error {
+		endRead()
+		return fn(ctx)
+	})
 }
 
-func errNoJob(n guard.Name) error { return invalid("no job %q has a record in this store", n) }
+// errNoJob says why a blank record cannot be changed.
+func (r record) errNoJob(n guard.Name) error {
+	if r.ofOncePer() {
+		return invalid("%q has only the record of OncePer; a schedule takes it over by its first due time", n)
+	}
+	return invalid("no job %q has a record in this store", n)
+}

@@ -146,8 +146,32 @@ func TestOperatorsAreRefusedAtOnceUntilAScheduleHasTakenOverFromOncePer(t *testi
 			require.ErrorIs(t, err, guard.ErrInvalid)
 			require.ErrorContains(t, err, "only the record of OncePer")
 		}
-		assert.Zero(t, time.Since(asked))
+		assert.Less(t, time.Since(asked), time.Second)
 		f.at("27h")
 		assert.NoError(t, job.Pause(t.Context(), n))
 	})
+}
+
+func TestOperatorsWaitForAnUnreachableStoreAsDoWould(t *testing.T) {
+	for name, call := range map[string]func(context.Context, guard.Name) error{
+		"Pause":  job.Pause,
+		"Resume": job.Resume,
+		"Repeat": func(ctx context.Context, n guard.Name) error { return job.Repeat(ctx, n, time.Time{}, succeed) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, func(t *testing.T, f *fleet) {
+				m := f.member()
+				m.cut.Store(true)
+				require.ErrorIs(t, call(t.Context(), m.name.Wait(3*time.Second)), guard.ErrUnavailable)
+				assert.LessOrEqual(t, time.Since(f.start), 3*time.Second)
+
+				ended := make(chan error)
+				go func() { ended <- call(t.Context(), m.name) }()
+				f.at("5s")
+				m.cut.Store(false)
+				require.NoError(t, m.locks.Shutdown(t.Context()))
+				assert.ErrorIs(t, <-ended, guard.ErrClosed)
+			})
+		})
+	}
 }
