@@ -37,7 +37,7 @@ linters:
     # design this library has chosen otherwise
     - containedctx # one call's state spans goroutines and holds that call's ctx
     - contextcheck # a release must outlive its caller's ctx: context.WithoutCancel
-    - depguard # internal/firewall is the import table
+    - depguard # internal/lab/repo/firewall is the import table
     - fatcontext # observers hand their contexts on in a loop, and that is the point
     - exhaustive # a switch over some states leaves the others alone
     - err113 # an error made with errors.New at the place is fine when nobody can act on it
@@ -46,7 +46,7 @@ linters:
     - forbidigo # nothing to forbid beyond what the other linters know
     - forcetypeassert # an assertion that cannot fail should panic if it does
     - gochecknoglobals # scripts, sentinels and tables are package variables
-    - gomodguard_v2 # internal/firewall is the import table
+    - gomodguard_v2 # internal/lab/repo/firewall is the import table
     - gomodguard # replaced by gomodguard_v2
     - ireturn # Locker, Option and Policy are interfaces on purpose
     - nilnil # a zero answer without an error is documented where it occurs
@@ -125,7 +125,7 @@ linters:
         path: example_test\.go$
         text: "^unlambda"
       - linters: [recvcheck] # a model is written in a small language of its own
-        path: ^internal/model/
+        path: ^internal/lab/model/
 
 formatters:
   enable: [gofmt]

@@ -26,7 +26,7 @@ pin: ## make guard/etcdstore require the current main. ARGS=v0.4.0 for a tag or 
 	@bash .ci/pin.sh $(ARGS)
 
 model: ## explore all models of the protocols, the large ones too. ARGS='-match name'
-	go run ./internal/model/run $(ARGS)
+	go run -C internal/lab ./model/run $(ARGS)
 
 cover: ## statement coverage of guard, guard/redisstore, retry and fence: 90 % each
 	@bash .ci/cover.sh
@@ -39,10 +39,10 @@ bench: ## us, other lock libraries and the bare client side by side, or ARGS='-a
 
 clientgo: ## kubestore beside client-go's election: exclusion, requests and hand-over time
 	@bash .ci/setup kube-apiserver etcd
-	cd internal/clientgo && go test -count=1 -vet=off -v -gcflags='k8s.io/...=-N -l -dwarf=false' . $(ARGS)
+	cd internal/lab/clientgo && go test -count=1 -vet=off -v -gcflags='k8s.io/...=-N -l -dwarf=false' . $(ARGS)
 
 year: ## simulate a year of jobs for every schedule and zone; make check plays five
-	go test -count=1 -v ./internal/model/jobyear -run Year -all
+	go test -C internal/lab -count=1 -v ./model/jobyear -run Year -all
 
 faults: ## the long share of the fault suite
-	cd internal/faults && go run . $(ARGS)
+	cd internal/lab/faults && go run . $(ARGS)

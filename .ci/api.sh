@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # Fails if the API of a public module has changed incompatibly since any of the
-# releases in internal/compat/releases.txt, or since cf3c786. What a32893e changed of that one
+# releases in internal/lab/compat/releases.txt, or since cf3c786. What a32893e changed of that one
 # is listed in .ci/api/cf3c786.txt and explained in docs/upgrading.md.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 apidiff=golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
 modules=(. guard/etcdstore)
-releases="cf3c786 $(grep '^[^#]' internal/compat/releases.txt)"
+releases="cf3c786 $(grep '^[^#]' internal/lab/compat/releases.txt)"
 
 for release in $releases; do
 	if ! git cat-file -e "$release^{commit}"; then

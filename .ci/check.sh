@@ -48,7 +48,7 @@ race() { if [ -n "$1" ]; then cd "$1" && race_here; else each_module race_here; 
 timing_here() { test_some "$(packages "$timing")" -timeout 10m -p 1; }
 timing() { each_module timing_here; }
 
-model() { go test -count=1 -timeout 10m ./internal/model/...; }
+model() { go test -C internal/lab -count=1 -timeout 10m ./model/...; }
 
 mutate() { bash .ci/mutate.sh; }
 

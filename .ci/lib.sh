@@ -5,17 +5,17 @@ module=$(go list -m)
 
 # Packages that make test leaves to make check, by the end of their path.
 timing='/timing(/|$)' # bounds in real time
-model='/internal/model(/|$)'
-imports='/internal/firewall$' # for other operating systems, too
-scripts='/internal/citest$'
+model='/internal/lab/model(/|$)'
+imports='/internal/lab/repo/firewall$' # for other operating systems, too
+scripts='/internal/lab/repo/citest$'
 later="$timing|$model|$imports|$scripts"
 
 # packages GREP-ARGUMENTS: the packages of the module here whose paths grep -E lets through.
 packages() { go list ./... | grep -E "$@" || true; }
 
-# modules prints the directory of each module, the root first. It leaves internal/clientgo to
+# modules prints the directory of each module, the root first. It leaves internal/lab/clientgo to
 # make clientgo, because client-go takes minutes to build.
-modules() { find . \( -path ./internal/clientgo -o -name testdata -o -name '.?*' \) -prune -o -name go.mod -exec dirname {} \; | LC_ALL=C sort; }
+modules() { find . \( -path ./internal/lab/clientgo -o -name testdata -o -name '.?*' \) -prune -o -name go.mod -exec dirname {} \; | LC_ALL=C sort; }
 
 # each_module COMMAND...: runs it in every module, the root first, and fails at
 # the end if any failed.

@@ -4,7 +4,7 @@
 #
 #	.ci/mutate.sh [WORD]    only patches whose name has WORD in it
 #
-# internal/mutate/README.md tells how a patch is written.
+# internal/lab/mutate/README.md tells how a patch is written.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . .ci/lib.sh
@@ -38,7 +38,7 @@ verdict() {
 }
 
 noticed=0 missed=0
-for patch in internal/mutate/*"${1:-}"*.patch; do
+for patch in internal/lab/mutate/*"${1:-}"*.patch; do
 	rule=$(sed -n 's/^# rule: //p' "$patch")
 	test=$(sed -n 's/^# test: //p' "$patch")
 	verdict=$(verdict "$patch" "$test -count=1 -vet=off -toolexec nice -failfast -timeout 1m -v")

@@ -12,7 +12,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
-	"github.com/holdfast-go/holdfast/internal/seeded"
+	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 

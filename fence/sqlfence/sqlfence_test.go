@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence/sqlfence"
 )
 
-// What needs a database is tested in internal/sqltest.
+// What needs a database is tested in internal/lab/stores/sqlfence.
 
 func TestNewRefusesWhatIsNoPlainNameOfATable(t *testing.T) {
 	for _, tc := range []struct {

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/etcdstore"
 	"github.com/holdfast-go/holdfast/guard/etcdstore/internal/etcdtest"
 	"github.com/holdfast-go/holdfast/guard/job"
-	"github.com/holdfast-go/holdfast/internal/listtest"
+	"github.com/holdfast-go/holdfast/internal/testenv/listtest"
 )
 
 const savedPrefix = "holdfast/saved/"

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/guard/memstore"
-	"github.com/holdfast-go/holdfast/internal/listtest"
+	"github.com/holdfast-go/holdfast/internal/testenv/listtest"
 )
 
 // laxLister is a JobLister that leaves nothing out. Its ListSaved fails.

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/job"
 )
 
-// The simulated year in internal/model/jobyear has found these faults.
+// The simulated year in internal/lab/model/jobyear has found these faults.
 
 // A replica made up the newest due time of its own schedule, and recorded a newer one of the
 // previous deploy as missed.

@@ -19,7 +19,7 @@ import (
 
 type object = map[string]any
 
-// mock keeps one Lease and compares no versions. internal/kubetest has the tests on a real server.
+// mock keeps one Lease and compares no versions. internal/lab/stores/kubestore has the tests on a real server.
 type mock struct {
 	*testing.T
 	mu        sync.Mutex

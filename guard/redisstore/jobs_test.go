@@ -15,9 +15,9 @@ import (
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/guard/redlock"
-	"github.com/holdfast-go/holdfast/internal/listtest"
-	"github.com/holdfast-go/holdfast/internal/redistest"
 	"github.com/holdfast-go/holdfast/internal/runs"
+	"github.com/holdfast-go/holdfast/internal/testenv/listtest"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
 // fill writes listtest.Values in the format of save.lua, which is faster than taking each lock.

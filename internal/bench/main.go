@@ -26,7 +26,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/bench/report"
 	"github.com/holdfast-go/holdfast/internal/bench/server"
 	"github.com/holdfast-go/holdfast/internal/bench/work"
-	"github.com/holdfast-go/holdfast/internal/mysqlserver"
+	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 )
 
 const nodes = 5

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/bench/server"
 	"github.com/holdfast-go/holdfast/internal/bench/stats"
 	"github.com/holdfast-go/holdfast/internal/bench/work"
-	"github.com/holdfast-go/holdfast/internal/mysqlserver"
+	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 )
 
 // The test binary is its own child in W4 and W5, and one of the two programs that a

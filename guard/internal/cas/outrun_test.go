@@ -15,7 +15,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
-	"github.com/holdfast-go/holdfast/internal/seeded"
+	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
 )
 
 // shortestTTL is ten round trips of the distant clients here. With less, holders have no time to let

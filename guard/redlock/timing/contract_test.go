@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/guardtest"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/guard/redlock"
-	"github.com/holdfast-go/holdfast/internal/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
 func TestContract(t *testing.T) {

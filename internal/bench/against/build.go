@@ -31,7 +31,7 @@ func build(ctx context.Context, commit, dir string) (string, error) {
 	if err := os.Rename(filepath.Join(bench, "contest", "holdfast.go"), calls); err != nil {
 		return "", fmt.Errorf("%s has no bench like this one: %w", commit, err)
 	}
-	for _, name := range []string{"bench", "etcdbin", "mysqlserver"} { // Older commits lack the servers.
+	for _, name := range []string{"bench", "etcdbin", "testenv"} { // Older commits lack the servers.
 		to := filepath.Join(tree, "internal", name)
 		if err := os.RemoveAll(to); err != nil {
 			return "", err

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/holdfast-go/holdfast/internal/bench/place"
-	"github.com/holdfast-go/holdfast/internal/mysqlserver"
+	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 )
 
 // W10 is like W7, on a MySQL with its default settings: each commit is flushed to disk.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/holdfast-go/holdfast/internal/command/app"
 	"github.com/holdfast-go/holdfast/internal/command/clitest"
-	"github.com/holdfast-go/holdfast/internal/redistest"
-	"github.com/holdfast-go/holdfast/internal/seeded"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
 )
 
 // output runs holdfast in this process, which is fast enough for thousands of command lines.

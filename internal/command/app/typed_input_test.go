@@ -11,7 +11,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 	"github.com/holdfast-go/holdfast/internal/command/clitest"
-	"github.com/holdfast-go/holdfast/internal/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
 // typedLine runs holdfast with the words of line, and returns all output and the exit code.

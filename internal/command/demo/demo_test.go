@@ -24,7 +24,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 	"github.com/holdfast-go/holdfast/internal/command/clitest"
 	"github.com/holdfast-go/holdfast/internal/command/demo"
-	"github.com/holdfast-go/holdfast/internal/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
 func TestMain(m *testing.M) { clitest.Main(m.Run) }

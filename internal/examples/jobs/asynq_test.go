@@ -11,7 +11,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/examples/jobs"
-	"github.com/holdfast-go/holdfast/internal/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
 func TestATaskIsTriedAgainWhenItsCustomerWasBusy(t *testing.T) {

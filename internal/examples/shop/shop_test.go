@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/examples/shop/shoppb"
-	"github.com/holdfast-go/holdfast/internal/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
 func replica(t *testing.T, store guard.Store, db *Database, opts ...guard.Option) *Shop {

@@ -1,0 +1,45 @@
+package compat_test
+
+import (
+	"database/sql"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+)
+
+func TestCommandGuidesThePostgresSetup(t *testing.T) {
+	url := startPostgres(t).address
+	env := append(fullCommand(t), "HOLDFAST_STORE="+url)
+	db, err := sql.Open("pgx", url)
+	require.NoError(t, err)
+	defer db.Close()
+	runCase(t, env, "holdfast check | grep -c 'schema --apply'", []string{"1"}, 1)
+	runCase(t, env, "{ holdfast ls || holdfast run a -- true; } 2>&1 | grep -c 'schema --apply'", []string{"2"}, 69)
+	runCase(t, env, "holdfast schema --apply && holdfast schema --apply", nil, 0)
+
+	t.Run("check does not advise a second table", func(t *testing.T) {
+		runCase(t, env, "holdfast check --schema typo | grep -c 'schema --apply'", []string{"0"}, 1)
+		runCase(t, env, "holdfast check --schema typo | grep -c 'same --schema'", []string{"1"}, 1)
+	})
+	t.Run("a second table needs --schema", func(t *testing.T) {
+		// The role's own schema comes first in the default search_path, so a table there hides all held locks.
+		_, err := db.ExecContext(t.Context(), "CREATE SCHEMA AUTHORIZATION CURRENT_USER")
+		require.NoError(t, err)
+		runCase(t, env, "holdfast run a -- sh -c 'holdfast schema --apply; holdfast ls --json a'", []string{`{"name":"a"}`}, 0)
+		runCase(t, env, "holdfast schema --apply 2>&1 | grep -c 'holdfast exists in public.*--schema'", []string{"1"}, 69)
+		runCase(t, env, "holdfast schema --apply --only fences 2>&1 | grep -c 'holdfast_fence exists in public'", []string{"1"}, 69)
+		runCase(t, env, "holdfast schema --apply --schema public && holdfast schema --apply --schema tenant", nil, 0)
+	})
+	t.Run("check names the missing grant", func(t *testing.T) {
+		_, err := db.ExecContext(t.Context(), "CREATE ROLE ungranted")
+		require.NoError(t, err)
+		runCase(t, env, "PGOPTIONS='-c role=ungranted' holdfast check | grep -c 'GRANT SELECT'", []string{"1"}, 1)
+	})
+}
+
+func TestCommandNamesAnUnknownMaster(t *testing.T) {
+	env := append(fullCommand(t), "HOLDFAST_STORE="+redistest.Sentinel(t, 1, 60_000).Sentinels[0].Addr()+"?master_name=typo")
+	runCase(t, env, "{ holdfast ls || holdfast show a || holdfast check; } 2>&1 | grep -c 'knows this master_name'", []string{"3"}, 69)
+}

@@ -1,0 +1,296 @@
+package lottery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
+	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
+)
+
+// ground is where a play takes place.
+type ground interface {
+	// open returns the store of a Guard, and what its work does besides.
+	open(i int, s Settings) (guard.Store, func(context.Context), error)
+	// happen lets a fault happen to a Guard, to some or to all, and returns what it
+	// did once it is over or ctx ends.
+	happen(ctx context.Context, r *rand.Rand, f world.Fault, to int) (did string, err error)
+	// heal ends what still goes wrong.
+	heal()
+	// paused is for how long the machine stood still since a moment.
+	paused(since time.Time) time.Duration
+}
+
+// game is a play that is on.
+type game struct {
+	*Play
+
+	ground ground
+	began  time.Time
+	idle   int // goroutines of the lock before the first call
+	guards []*guard.Guard
+	uses   []func(context.Context)
+	leases leases
+	lives  []process
+
+	mu       sync.Mutex
+	log      []string
+	visits   []*visit
+	made     []*visit // by their number
+	troubles []*trouble
+	last     map[string]*visit // who came last to each name
+	tokens   map[string]fence.Token
+	grants   int           // how often work began
+	keeps    int           // calls that needed no request, since their Guard had kept the name
+	overs    int           // names that went from one Guard to another
+	turns    int           // of them, and names that a Guard began to keep
+	heir     int           // the last Guard that did
+	turn     chan struct{} // closed at the next one
+	found    []Finding
+}
+
+// Finding is something that must not be.
+type Finding struct{ Kind, What string }
+
+// trouble is an event that came about.
+type trouble struct {
+	fault    world.Fault
+	whom     int       // the Guard that it hits, or everyone
+	from, to time.Time // to is zero while it lasts
+}
+
+// everyone is for all Guards.
+const everyone = -1
+
+// over reports whether t was over by a time.
+func (t *trouble) over(by time.Time) bool { return !t.to.IsZero() && t.to.Before(by) }
+
+// process is what a Guard lives in.
+type process struct {
+	life context.Context
+	end  context.CancelCauseFunc
+	died time.Time // zero if it did not
+}
+
+var (
+	errOver = errors.New("the play is over")
+	errDead = errors.New("the process is dead")
+)
+
+// slow is an observer that takes its time.
+type slow struct{}
+
+const observing = 5 * time.Millisecond
+
+func (slow) Begin(ctx context.Context, _ guard.Call) context.Context { return ctx }
+func (slow) Event(context.Context, guard.Event)                      { time.Sleep(observing) }
+func (slow) End(context.Context, guard.Outcome)                      {}
+
+func newGame(p *Play, on ground) *game {
+	return &game{Play: p, ground: on, began: time.Now(), last: map[string]*visit{}, tokens: map[string]fence.Token{}, turn: make(chan struct{})}
+}
+
+// play returns once all is over.
+func (g *game) play() error {
+	for i, s := range g.Guards {
+		store, uses, err := g.ground.open(i, s)
+		if err != nil {
+			return err
+		}
+		options := s.options()
+		if i%2 == 1 {
+			options = append(options, guard.Observe(slow{}))
+		}
+		locks, err := guard.New(guard.Stack(store, g.leases.layer), options...)
+		if err != nil {
+			return err
+		}
+		g.guards, g.uses = append(g.guards, locks), append(g.uses, uses)
+	}
+	g.idle = background()
+	ctx, cancel := context.WithCancelCause(context.Background())
+	defer cancel(nil)
+	var calls, events sync.WaitGroup
+	for range g.Guards {
+		life, end := context.WithCancelCause(ctx)
+		g.lives = append(g.lives, process{life: life, end: end})
+	}
+	for i := range g.Calls {
+		calls.Go(func() { g.caller(g.lives[g.Calls[i].Guard].life, &g.Calls[i]) })
+	}
+	for _, e := range g.Events {
+		events.Go(func() { g.event(ctx, e) })
+	}
+	all := make(chan struct{})
+	go func() { calls.Wait(); close(all) }()
+	if !within(all, g.lasts()) && !g.outlastRestart(all) {
+		g.say("the play is over for all who still wait")
+		cancel(errOver)
+		within(all, stuck)
+	}
+	g.judge()
+	g.judgeLeft()
+	g.close()
+	cancel(errOver)
+	events.Wait()
+	g.ground.heal()
+	g.judgeNames()
+	return nil
+}
+
+// lasts is when every call has had its chance. On real servers nobody waits for that.
+func (g *game) lasts() time.Duration {
+	if g.On.real() {
+		return 2 * time.Second
+	}
+	sum := time.Duration(2+len(g.Events)) * time.Hour
+	for _, c := range g.Calls {
+		sum += time.Duration(c.Times) * (c.Pause + terms*c.Works + 2*downFor)
+	}
+	return sum
+}
+
+// outlastRestart lets the calls go on until a server that crashed has been back for the length of a
+// play. It reports whether they ended by then.
+func (g *game) outlastRestart(calls <-chan struct{}) bool {
+	recent := func() bool {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		return slices.ContainsFunc(g.troubles, func(t *trouble) bool { return t.fault == Crash && !t.over(time.Now().Add(-g.lasts())) })
+	}
+	for g.On.swaps() && recent() {
+		if within(calls, 100*time.Millisecond) {
+			return true
+		}
+	}
+	return false
+}
+
+func within(done <-chan struct{}, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-done:
+		return true
+	case <-t.C:
+		return false
+	}
+}
+
+func (s Settings) options() []guard.Option {
+	list := []guard.Option{guard.TTL(s.TTL)}
+	if s.MaxHold > 0 {
+		list = append(list, guard.MaxHold(s.MaxHold))
+	}
+	if s.Wait > 0 {
+		list = append(list, guard.Wait(s.Wait))
+	}
+	if s.ReleaseWithin > 0 || s.Behind {
+		list = append(list, guard.ReleaseWithin(s.ReleaseWithin))
+	}
+	if s.Keep > 0 {
+		list = append(list, guard.Keep(s.Keep))
+	}
+	if s.NoWait {
+		list = append(list, guard.NoWait())
+	}
+	if s.MaxWaiters > 0 {
+		list = append(list, guard.MaxWaiters(s.MaxWaiters))
+	}
+	return list
+}
+
+// event waits for its moment and lets the fault happen.
+func (g *game) event(ctx context.Context, e Event) {
+	r := rand.New(rand.NewPCG(e.Draw, 0))
+	to := r.IntN(len(g.Guards))
+	for e.After > 0 {
+		g.mu.Lock()
+		turns, turn := g.turns, g.turn
+		to = g.heir
+		g.mu.Unlock()
+		if turns >= e.After {
+			break
+		}
+		select {
+		case <-turn:
+		case <-ctx.Done():
+			return
+		}
+	}
+	if !sleep(ctx, e.At) {
+		return
+	}
+	t := &trouble{fault: e.Fault, whom: everyone, from: time.Now()}
+	if g.On == Memory {
+		if e.Fault != Dies && draw.Chance(r, 3) {
+			to = everyone
+		}
+		t.whom = to
+	}
+	g.mu.Lock()
+	g.troubles = append(g.troubles, t)
+	g.sayLocked("%s", e.Fault)
+	if e.Fault == Dies && g.lives[to].died.IsZero() {
+		g.lives[to].died = t.from
+		g.lives[to].end(errDead)
+	}
+	g.mu.Unlock()
+	did, err := g.ground.happen(ctx, r, e.Fault, to)
+	g.judgeLeft()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.Service.Grace || e.Fault != world.RestartLoses && e.Fault != world.RestartKeeps { // that lasts for longer than a play
+		t.to = time.Now()
+	}
+	if err != nil {
+		did = err.Error()
+	}
+	g.sayLocked("over: %s: %s", e.Fault, did)
+}
+
+// slack is how much longer than it should a thing may take that began at a moment.
+func (g *game) slack(since time.Time) time.Duration {
+	return scales[g.On].slack + g.ground.paused(since)
+}
+
+func sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return ctx.Err() == nil
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (g *game) say(format string, args ...any) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.sayLocked(format, args...)
+}
+
+func (g *game) sayLocked(format string, args ...any) {
+	g.log = append(g.log, fmt.Sprintf("%10.3f s  ", time.Since(g.began).Seconds())+fmt.Sprintf(format, args...))
+}
+
+// wrong notes a finding of a kind.
+func (g *game) wrong(kind, format string, args ...any) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.wrongLocked(kind, format, args...)
+}
+
+func (g *game) wrongLocked(kind, format string, args ...any) {
+	f := Finding{kind, fmt.Sprintf(format, args...)}
+	g.found = append(g.found, f)
+	g.sayLocked("WRONG: %s: %s", f.Kind, f.What)
+}

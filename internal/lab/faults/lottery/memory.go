@@ -1,0 +1,168 @@
+package lottery
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/lab/faults/client"
+	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
+	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
+)
+
+// playMemory plays p in a bubble, where time passes only while all wait.
+func playMemory(t *testing.T, p *Play) (g *game) {
+	now := time.Now()
+	synctest.Test(t, func(*testing.T) {
+		time.Sleep(time.Until(now) + time.Hour) // a bubble begins long before this program, whose times would then be negative
+		g = newGame(p, &memory{store: memstore.New()})
+		if err := g.play(); err != nil {
+			g.wrong("the harness failed", "%v", err)
+		}
+		time.Sleep(time.Hour) // what goes on in the background ends by then, or never
+	})
+	return g
+}
+
+const (
+	answerLimit = 5 * time.Second // after which a client gives a request up
+	lateLimit   = time.Minute     // after which the network does
+)
+
+// memory is a store in this process, with a network that fails.
+type memory struct {
+	store guard.Store
+
+	mu    sync.Mutex
+	wires []*wire
+}
+
+// wire is the way of a Guard to the store. Of several faults the last one counts.
+type wire struct {
+	mu    sync.Mutex
+	fault world.Fault
+	until time.Time
+	by    time.Duration // of a latency
+}
+
+func (m *memory) open(int, Settings) (guard.Store, func(context.Context), error) {
+	w := &wire{}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.wires = append(m.wires, w)
+	return guard.Stack(m.store, w.layer), func(context.Context) {}, nil
+}
+
+func (m *memory) paused(time.Time) time.Duration { return 0 }
+
+func (m *memory) heal() {
+	for _, w := range m.wires {
+		w.set("", 0, 0)
+	}
+}
+
+// happen disturbs a Guard, or everyone.
+func (m *memory) happen(ctx context.Context, r *rand.Rand, f world.Fault, to int) (did string, err error) {
+	lasts, by := draw.Spread(r, 10*time.Millisecond, time.Hour), draw.Spread(r, time.Millisecond, 10*time.Second)
+	if f == Dies {
+		lasts = forever
+	}
+	hit, whom := m.wires, "all guards"
+	if to != everyone {
+		hit, whom = m.wires[to:to+1], fmt.Sprintf("guard %d", to)
+	}
+	for _, w := range hit {
+		w.set(f, lasts, by)
+	}
+	switch f {
+	case Dies:
+		return whom, nil
+	case LayerPanics:
+	case world.HalfOpen:
+		sleep(ctx, lasts+answerLimit)
+	default:
+		sleep(ctx, lasts)
+	}
+	return fmt.Sprintf("%s for %v", whom, lasts.Round(time.Millisecond)), nil
+}
+
+func (w *wire) set(f world.Fault, lasts, by time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.fault != Dies || f == "" {
+		w.fault, w.until, w.by = f, time.Now().Add(lasts), by
+	}
+}
+
+// delays is how much later a request arrives, and its answer.
+func (w *wire) delays() (there, back time.Duration, err error) {
+	w.mu.Lock()
+	fault, left, by := w.fault, time.Until(w.until), w.by
+	if fault == world.HalfOpen || fault == LayerPanics { // it happens to one request
+		w.fault = ""
+	}
+	w.mu.Unlock()
+	if left <= 0 {
+		return 0, 0, nil
+	}
+	switch fault {
+	case world.Latency:
+		return by, by, nil
+	case world.Partition, world.Requests, Dies:
+		return left, 0, nil
+	case world.Replies:
+		return 0, left, nil
+	case world.HalfOpen:
+		return 0, forever, nil
+	case LayerPanics:
+		panic(client.ErrHook)
+	case world.Refuse:
+		return 0, 0, fmt.Errorf("%w: connection refused", guard.ErrUnavailable)
+	}
+	return 0, 0, nil
+}
+
+// send takes a request to the store and its answer back. A request that nobody
+// waits for any more may still arrive.
+func send[T any](ctx context.Context, w *wire, do func(context.Context) (T, error)) (none T, err error) {
+	there, back, err := w.delays()
+	if err != nil {
+		return none, err
+	}
+	if there == 0 && back == 0 {
+		return do(ctx)
+	}
+	type answer struct {
+		v   T
+		err error
+	}
+	answered := make(chan answer, 1)
+	go func() {
+		if there > lateLimit {
+			return
+		}
+		time.Sleep(there)
+		v, err := do(context.WithoutCancel(ctx))
+		if back > lateLimit {
+			return
+		}
+		time.Sleep(back)
+		answered <- answer{v, err}
+	}()
+	limit := time.NewTimer(answerLimit)
+	defer limit.Stop()
+	select {
+	case a := <-answered:
+		return a.v, a.err
+	case <-ctx.Done():
+		return none, context.Cause(ctx)
+	case <-limit.C:
+		return none, fmt.Errorf("%w: no answer", guard.ErrUnavailable)
+	}
+}

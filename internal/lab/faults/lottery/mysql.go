@@ -1,0 +1,113 @@
+package lottery
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	_ "github.com/go-sql-driver/mysql" // the driver "mysql"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/mysqlstore"
+	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
+	"github.com/holdfast-go/holdfast/internal/lab/faults/tb"
+	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
+	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
+)
+
+var flavors = map[Ground]mysqlserver.Flavor{MySQL: mysqlserver.MySQL, MariaDB: mysqlserver.MariaDB}
+
+// mysqlSession draws the parameters of a DSN.
+func mysqlSession(r *rand.Rand, on Ground) Session {
+	isolation := "transaction_isolation="
+	if on == MariaDB { // It has MySQL's name for this only since 11.1.
+		isolation = "tx_isolation="
+	}
+	return Session{Options: slices.DeleteFunc([]string{
+		draw.Pick(r, "", "", isolation+"'READ-COMMITTED'", isolation+"'SERIALIZABLE'"),
+		draw.Pick(r, "", "", "time_zone='-08:00'"),
+		draw.Pick(r, "", "", "clientFoundRows=true"),
+		draw.Pick(r, "", "", "sql_mode='ANSI'", "charset=latin1"),
+	}, func(option string) bool { return option == "" })}
+}
+
+// mysqlServer serves all plays of a process, one after the other.
+type mysqlServer struct {
+	*mysqlserver.Server
+
+	plays int
+}
+
+func startMySQL(t *testing.T, on Ground) *mysqlServer {
+	s, err := mysqlserver.Start(flavors[on], "--performance-schema=OFF") // It restarts faster without.
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Stop)
+	return &mysqlServer{Server: s}
+}
+
+// begin gives a play its own database, which no late request of an earlier play can reach.
+func (s *mysqlServer) begin(t *tb.T, _ *Play) ground {
+	s.plays++
+	m := &mysql{remote: remote{tb: t, daemon: s}, address: s.Addr(), database: fmt.Sprint("play", s.plays)}
+	var err error
+	if m.admin, err = sql.Open("mysql", s.DSN()+"?multiStatements=true"); err != nil {
+		t.Fatal(err)
+	}
+	m.admin.SetMaxIdleConns(0) // Each use starts a new session.
+	t.Cleanup(func() { _ = m.admin.Close() })
+	if _, err := m.admin.Exec("CREATE DATABASE " + m.database); err != nil {
+		t.Fatal(err)
+	}
+	if err := m.exec(mysqlstore.Schema()); err != nil {
+		t.Fatal(err)
+	}
+	m.more = map[world.Fault]func(time.Duration) error{
+		Killed:    func(time.Duration) error { return m.killConnections() },
+		Migration: func(time.Duration) error { return m.exec(mysqlstore.Schema()) },
+		OldSnapshot: func(lasts time.Duration) error {
+			return m.exec(fmt.Sprintf("BEGIN; SELECT COUNT(*) FROM holdfast; DO SLEEP(%f); ROLLBACK", lasts.Seconds()))
+		},
+	}
+	return m
+}
+
+// mysql is the ground of one play on MySQL or MariaDB.
+type mysql struct {
+	remote
+
+	address, database string
+	admin             *sql.DB
+}
+
+func (m *mysql) open(_ int, s Settings) (guard.Store, func(context.Context), error) {
+	store, err := mysqlstore.Open("mysql", fmt.Sprintf("%s:%s@tcp(%s)/%s?%s",
+		mysqlserver.User, mysqlserver.Password, m.link(m.address), m.database, strings.Join(s.Session.Options, "&")))
+	if err != nil {
+		return nil, nil, err
+	}
+	m.tb.Cleanup(func() { _ = store.Close() })
+	return m.opened(store)
+}
+
+// exec runs statements in the play's database.
+func (m *mysql) exec(statements string) error {
+	_, err := m.admin.Exec("USE " + m.database + "; " + statements)
+	return err
+}
+
+func (m *mysql) killConnections() error {
+	var ids sql.NullString
+	err := m.admin.QueryRow("SELECT GROUP_CONCAT(id SEPARATOR ' ') FROM information_schema.processlist WHERE db = ?", m.database).Scan(&ids)
+	for id := range strings.FieldsSeq(ids.String) {
+		err = errors.Join(err, m.exec("KILL CONNECTION "+id))
+	}
+	return err
+}

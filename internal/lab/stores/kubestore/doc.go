@@ -1,0 +1,2 @@
+// Package kubestore tests guard/kubestore on a real API server.
+package kubestore

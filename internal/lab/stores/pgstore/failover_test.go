@@ -1,0 +1,108 @@
+package pgstore_test
+
+import (
+	"errors"
+	"net"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
+	"github.com/holdfast-go/holdfast/internal/testenv/server"
+)
+
+// standby starts a server that follows the one at dsn, and returns its address.
+func standby(t *testing.T, dsn string) string {
+	t.Helper()
+	dir := server.Dir(t)
+	data := filepath.Join(dir, "data")
+	copied := server.Command(t, dir, postgres.Binary(t, "pg_basebackup"),
+		"--pgdata", data, "--dbname", dsn, "--write-recovery-conf", "--checkpoint", "fast", "--no-sync")
+	out, err := copied.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	port := server.Start(t, "ready to accept read-only connections", func(port int) *exec.Cmd {
+		return server.Command(t, dir, postgres.Binary(t, "postgres"), "-D", data, "-p", strconv.Itoa(port), "-h", "127.0.0.1", "-k", "", "-F")
+	})
+	return "127.0.0.1:" + strconv.Itoa(port)
+}
+
+func TestSynchronousReplicationKeepsLeasesOverAFailover(t *testing.T) {
+	dsn := start(t)
+	primary := open(t, dsn)
+	next := standby(t, dsn)
+	_, err := primary.Exec("ALTER SYSTEM SET synchronous_standby_names = '*'")
+	require.NoError(t, err)
+	_, err = primary.Exec("SELECT pg_reload_conf()")
+	require.NoError(t, err)
+	require.Eventually(t, func() bool {
+		var state string
+		return primary.QueryRow("SELECT sync_state FROM pg_stat_replication").Scan(&state) == nil && state == "sync"
+	}, time.Minute, 10*time.Millisecond)
+
+	u, err := url.Parse(dsn)
+	require.NoError(t, err)
+	s := newStore(t, "pgx", strings.Replace(dsn, u.Host, u.Host+","+next, 1)+"&target_session_attrs=read-write")
+	l, err := s.Acquire(t.Context(), request("x"))
+	require.NoError(t, err)
+
+	var pid int
+	require.NoError(t, primary.QueryRow("SELECT split_part(pg_read_file('postmaster.pid'), E'\n', 1)").Scan(&pid))
+	require.NoError(t, syscall.Kill(pid, syscall.SIGQUIT))
+	_, err = open(t, strings.Replace(dsn, u.Host, next, 1)).Exec("SELECT pg_promote()")
+	require.NoError(t, err)
+
+	require.Eventually(t, func() bool {
+		_, err := s.Renew(t.Context(), l)
+		return err == nil // its connections are dead at first
+	}, time.Minute, 10*time.Millisecond)
+	_, err = s.Acquire(t.Context(), request("x"))
+	held, _ := errors.AsType[*guard.HeldError](err)
+	require.NotNil(t, held, "%v", err)
+	assert.Equal(t, l.Token, held.Token)
+}
+
+// Its machine is frozen, say: whoever connects waits.
+func TestASilentPrimaryIsPassedOver(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer silent.Close()
+	dsn := start(t)
+	u, err := url.Parse(dsn)
+	require.NoError(t, err)
+	dsn = strings.Replace(dsn, u.Host, silent.Addr().String()+","+u.Host, 1)
+	_, err = newStore(t, "pgx", dsn+"&target_session_attrs=read-write&connect_timeout=2").Acquire(t.Context(), request("x"))
+	require.NoError(t, err)
+}
+
+// In a switchover the old primary may keep its connections, and write nothing any more.
+func TestConnectionsThatAreReadOnlyAreReplaced(t *testing.T) {
+	dsn := start(t)
+	admin := open(t, dsn)
+	s := newStore(t, "pgx", dsn)
+	l, err := s.Acquire(t.Context(), request("x"))
+	require.NoError(t, err)
+	connectAll(t, dsn, s)
+	for _, query := range []string{
+		"ALTER ROLE postgres SET default_transaction_read_only = off", // for new connections
+		"ALTER SYSTEM SET default_transaction_read_only = on",
+		"SELECT pg_reload_conf()",
+	} {
+		_, err := admin.Exec(query)
+		require.NoError(t, err)
+	}
+	require.Eventually(t, func() bool {
+		var set string
+		return admin.QueryRow("SHOW default_transaction_read_only").Scan(&set) == nil && set == "on"
+	}, time.Minute, time.Millisecond)
+	_, err = s.Renew(t.Context(), l)
+	require.NoError(t, err)
+}

@@ -1,0 +1,75 @@
+// Package recipe_test runs the manual's recipes for PostgreSQL on a real server.
+package recipe_test
+
+import (
+	"context"
+	"os"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	_ "github.com/jackc/pgx/v5/stdlib"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/pgstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
+)
+
+func fenceInvoice(ctx context.Context, tx pgx.Tx, id int) error {
+	grant, err := fence.Require(ctx)
+	if err != nil {
+		return err
+	}
+	tag, err := tx.Exec(ctx, "UPDATE invoices SET token = $1 WHERE id = $2 AND token <= $1", int64(grant.Token), id)
+	if err == nil && tag.RowsAffected() == 0 {
+		return fence.ErrStale // A later holder was here, or the row does not exist.
+	}
+	return err
+}
+
+func TestALockFreedBySQLIsFencedOffInPgx(t *testing.T) {
+	ctx, url := t.Context(), postgres.Start(t)
+	pool, err := pgxpool.New(ctx, url)
+	require.NoError(t, err)
+	defer pool.Close()
+	_, err = pool.Exec(ctx, pgstore.Schema()+"; CREATE TABLE invoices AS SELECT 42 AS id, 0::bigint AS token")
+	require.NoError(t, err)
+	store, err := pgstore.Open("pgx", url)
+	require.NoError(t, err)
+	defer store.Close()
+	acquire := func() *guard.Lock {
+		locks, err := guard.New(store, guard.Label("web-1"), guard.TTL(time.Hour), guard.Wait(time.Minute))
+		require.NoError(t, err)
+		lock, err := guard.Acquire(ctx, locks.Name("invoice", "42"))
+		require.NoError(t, err)
+		return lock
+	}
+	write := func(lock *guard.Lock) error {
+		return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return fenceInvoice(lock.Context(), tx, 42) })
+	}
+	page, err := os.ReadFile("../../../../docs/stores/postgresql.md")
+	require.NoError(t, err)
+	list := regexp.MustCompile(`SELECT name, label[^;]*`).Find(page)
+	free := regexp.MustCompile(`(SELECT holdfast_break\(.*, )\d+`).FindSubmatch(page)
+	require.NotNil(t, free)
+
+	first := acquire()
+	defer first.Release()
+	require.NoError(t, write(first))
+	var label, answer string
+	var token int64
+	require.NoError(t, pool.QueryRow(ctx, string(list)).Scan(nil, &label, &token, nil))
+	assert.Equal(t, "web-1", label)
+	require.NoError(t, pool.QueryRow(ctx, string(free[1])+"$1)", token).Scan(&answer))
+	require.Equal(t, "broken", answer)
+
+	second := acquire()
+	defer second.Release()
+	assert.NoError(t, write(second))
+	assert.ErrorIs(t, write(first), fence.ErrStale)
+}
