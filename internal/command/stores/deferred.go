@@ -22,12 +22,12 @@ type refusedError struct{ error }
 func (e refusedError) Unwrap() []error { return []error{guard.ErrUnavailable, e.error} }
 func (refusedError) Permanent() bool   { return true }
 
-// Backend is a store with everything that the verbs use.
+// Backend is a store with everything that the verbs need. Released versions of etcdstore implement
+// it, so it must get no further method.
 type Backend interface {
 	guard.Store
 	guard.Inspector
 	guard.Saver
-	guard.JobLister
 	guard.Checker
 }
 
@@ -176,7 +176,10 @@ func (d *Deferred) ListJobs(ctx context.Context, each func(string, guard.Saved) 
 	if err != nil {
 		return err
 	}
-	return s.ListJobs(ctx, each)
+	if lister, ok := s.(guard.JobLister); ok {
+		return lister.ListJobs(ctx, each)
+	}
+	return s.ListSaved(ctx, each)
 }
 
 // Diagnose implements [guard.Checker].

@@ -1,0 +1,33 @@
+package compat_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// A user may upgrade the main module and keep an older etcdstore. That module imports internal
+// packages of the main module, which the API check ignores. Its code needs their names, and
+// go mod tidy also needs every package that its tests import.
+func TestReleasedEtcdstoreBuildsAndTidiesWithTheCurrentMainModule(t *testing.T) {
+	const etcdstore = module + "/guard/etcdstore"
+	today, err := filepath.Abs(root)
+	require.NoError(t, err)
+	eachRelease(t, func(t *testing.T, old version) {
+		dir, released := t.TempDir(), filepath.Join(old.source(t), "guard/etcdstore")
+		fixtures := filepath.Join(today, ".ci/testdata/install")
+		run(t, "cp", fixtures+"/main.go", fixtures+"/etcdstore.go", released+"/go.sum", dir)
+		run(t, "go", "-C", dir, "mod", "init", "service")
+		run(t, "go", "-C", dir, "mod", "edit", "-require", etcdstore+"@v0.0.0",
+			"-replace", etcdstore+"="+released, "-replace", module+"="+today)
+		packages := []string{"."}
+		if _, err := os.Stat(released + "/cmd/holdfast"); err == nil { // The first release has no command.
+			run(t, "go", "-C", dir, "mod", "edit", "-tool", etcdstore+"/cmd/holdfast")
+			packages = append(packages, "tool")
+		}
+		run(t, "go", "-C", dir, "mod", "tidy")
+		run(t, "go", append([]string{"-C", dir, "build", "-buildvcs=false", noDebugInfo, "-o", dir}, packages...)...)
+	})
+}
