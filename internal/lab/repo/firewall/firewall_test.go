@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -20,11 +21,11 @@ const (
 	root   = "../../../.."
 )
 
-// list returns the packages of our module, built for goos, and all they need.
-func list(t *testing.T, goos string) *checker {
+// list returns the packages of the module in dir, built for goos, and all they need.
+func list(t *testing.T, dir, goos string) *checker {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-json=ImportPath,Standard,Module,GoFiles,Imports,Deps", module+"/...")
-	cmd.Dir = root
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-json=ImportPath,Standard,Module,GoFiles,Imports,Deps", "./...")
+	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "GOOS="+goos, "CGO_ENABLED=0")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -44,7 +45,7 @@ func list(t *testing.T, goos string) *checker {
 
 func TestPackagesImportWhatTheTableAllows(t *testing.T) {
 	for _, goos := range []string{"linux", "darwin", "windows"} {
-		c := list(t, goos)
+		c := list(t, root, goos)
 		require.Contains(t, c.all, module+"/guard")
 		for path, p := range c.all {
 			if _, own := c.own(path); !own {
@@ -52,6 +53,26 @@ func TestPackagesImportWhatTheTableAllows(t *testing.T) {
 			}
 			for _, wrong := range c.check(p) {
 				t.Errorf("%s: %s", goos, wrong)
+			}
+		}
+	}
+}
+
+// Shipped code is whatever a user can import or install, with all that it imports.
+func TestShippedCodeImportsNoScaffolding(t *testing.T) {
+	for _, dir := range []string{root, root + "/guard/etcdstore"} {
+		for _, goos := range []string{"linux", "darwin", "windows"} {
+			c := list(t, dir, goos)
+			require.Contains(t, c.all, module+"/internal/command/app")
+			for path, p := range c.all {
+				if _, own := c.own(path); !own || strings.Contains(path, "/internal/") {
+					continue
+				}
+				for _, dep := range p.Deps {
+					if matches(module+"/internal/testenv/...", dep) || matches(module+"/internal/lab/...", dep) {
+						t.Errorf("%s: %s brings %s into a user's build", goos, path, dep)
+					}
+				}
 			}
 		}
 	}

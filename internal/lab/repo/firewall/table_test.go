@@ -17,6 +17,7 @@ const (
 	telemetry = " go.opentelemetry.io/otel go.opentelemetry.io/otel/metric go.opentelemetry.io/otel/trace"
 	gRPC      = " google.golang.org/grpc google.golang.org/genproto/googleapis/rpc google.golang.org/protobuf"
 	system    = " golang.org/x/sys"
+	shipped   = " internal/command/... internal/kubeclient internal/runs"
 )
 
 // The first row that fits counts. Packages of rows may be missing, but no package
@@ -53,11 +54,13 @@ var table = []row{
 	{"middleware/grpcguard", "guard fence" + gRPC, ""},
 
 	{"internal/command/clitest", "internal/..." + goRedis + testify, "test code"},
-	{"internal/command/demo", "fence/... guard/... middleware/lockpage internal/..." + goRedis, "it shows the page"},
+	{"internal/command/demo", "fence/... guard/... middleware/lockpage" + shipped + goRedis, "it shows the page"},
 	{"internal/command/stores", "fence guard/... retry internal/command/cli internal/kubeclient github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql" + goRedis, "the one package that chooses drivers"},
-	{"internal/command/...", "fence/... guard/... retry internal/..." + goRedis + system, ""},
+	{"internal/command/...", "fence/... guard/... retry" + shipped + goRedis + system, ""},
 	{"cmd/...", "internal/command/app", "guard/etcdstore builds the same command"},
-	{"internal/...", "fence/... guard/... retry internal/..." + goRedis + testify + system, "test code and tools"},
+
+	{"internal/etcdbin", "", "a released etcdstore imports it"},
+	{"internal/testenv/...", "fence/... guard/... retry internal/testenv/... internal/etcdbin" + shipped + goRedis + testify + system, "tests run on it"},
 }
 
 // brings tells which modules a module is known to bring into a build. One that
@@ -76,5 +79,5 @@ func mayTest(pkg string) bool {
 	if strings.HasPrefix(pkg, "internal/command/") {
 		return pkg == "internal/command/clitest"
 	}
-	return pkg == "guard/guardtest" || strings.HasPrefix(pkg, "internal/")
+	return pkg == "guard/guardtest" || strings.HasPrefix(pkg, "internal/testenv/")
 }
