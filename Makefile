@@ -14,7 +14,7 @@ lint: ## of make check: gofmt, go mod tidy, go vet, golangci-lint
 	@bash .ci/check.sh format tidy vet lint
 
 mutate: ## of make check: break each promise; a test must notice. ARGS=quorum for some
-	@bash .ci/mutate.sh $(ARGS)
+	@go run -C internal/lab ./mutate/run $(ARGS)
 
 newest: ## of make check: test with the newest release of each dependency
 	@bash .ci/newest.sh

@@ -50,7 +50,7 @@ timing() { each_module timing_here; }
 
 model() { go test -C internal/lab -count=1 -timeout 10m ./model/...; }
 
-mutate() { bash .ci/mutate.sh; }
+mutate() { go run -C internal/lab ./mutate/run; }
 
 newest() { bash .ci/newest.sh; }
 

@@ -8,7 +8,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/holdfast-go/holdfast/internal/lab/faults/variant"
+	"github.com/holdfast-go/holdfast/internal/lab/mutate"
 )
 
 const twoHolders = "two hold a name"
@@ -26,7 +26,7 @@ func (s Share) Control() error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if s.program, err = variant.Build(context.Background(), "version-unchecked", dir); err != nil {
+	if s.program, err = mutate.Build(context.Background(), "version-unchecked", dir); err != nil {
 		return err
 	}
 	totals, err := s.Do()

@@ -6,8 +6,8 @@ import (
 	"os"
 
 	"github.com/holdfast-go/holdfast/internal/lab/faults/tb"
-	"github.com/holdfast-go/holdfast/internal/lab/faults/variant"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
+	"github.com/holdfast-go/holdfast/internal/lab/mutate"
 )
 
 // Caught is a member of the control group, and how it was found out.
@@ -56,7 +56,7 @@ func (s Share) broken(scene Scene, o Options) Caught {
 	dir, err := os.MkdirTemp("", "faults-")
 	if err == nil {
 		defer os.RemoveAll(dir)
-		o.Program, err = variant.Build(context.Background(), scene.Breaks, dir)
+		o.Program, err = mutate.Build(context.Background(), scene.Breaks, dir)
 	}
 	if err != nil {
 		s.Say("%v", err)

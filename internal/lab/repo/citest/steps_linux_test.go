@@ -31,16 +31,16 @@ func TestEveryStepRunsAndAnyFailureFailsTheCheck(t *testing.T) {
 	}
 	standIn := &fstest.MapFile{Data: []byte(tool), Mode: 0o700}
 	files["bin/go"], files["bin/gofmt"] = standIn, standIn
-	steps := []string{"workflow.sh", "api.sh", "install.sh", "mutate.sh", "newest.sh", "servers.sh"}
+	steps := []string{"workflow.sh", "api.sh", "install.sh", "newest.sh", "servers.sh"}
 	for _, name := range steps {
 		files[".ci/"+name] = standIn
 	}
-	steps = append(steps, "gofmt", "mod tidy", "go vet", "golangci-lint", "internal/lab/model",
+	steps = append(steps, "gofmt", "mod tidy", "go vet", "golangci-lint", "./model/...", "mutate/run",
 		"standin in root", "standin in nested", "timing in root", "timing in nested")
 	dir := filepath.Join(t.TempDir(), "root")
 	require.NoError(t, os.CopyFS(dir, files))
 
-	for _, fails := range []string{none, "go vet", "mutate.sh", "standin in nested", "timing in root"} {
+	for _, fails := range []string{none, "go vet", "mutate/run", "standin in nested", "timing in root"} {
 		t.Run(fails, func(t *testing.T) {
 			log := filepath.Join(t.TempDir(), "calls")
 			cmd := exec.CommandContext(t.Context(), "bash", dir+"/.ci/check.sh")
