@@ -1,25 +1,28 @@
 .DEFAULT_GOAL := help
-.PHONY: help test check lint mutate model newest servers pin cover fuzz bench year faults clientgo
+.PHONY: help test check release lint mutate model newest servers pin cover fuzz bench year faults clientgo
 
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-8s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-test: ## test the main module, in a minute; installs redis-server where it is missing
+test: ## test the main module, in about a minute; installs redis-server where it is missing
 	@bash .ci/test.sh
 
-check: ## everything else, before a push: lint, race detector, models, bounds in real time ...
+check: ## before a push: lint, race detector, real servers, bounds in real time ...
 	@bash .ci/check.sh
 
-lint: ## of make check: gofmt, go mod tidy, go vet, golangci-lint
+release: ## daily and before a release: newest dependencies and servers, models, mutants ...
+	@bash .ci/check.sh release
+
+lint: ## gofmt, go mod tidy, golangci-lint, and go vet for other platforms
 	@bash .ci/check.sh format tidy vet lint
 
-mutate: ## of make check: break each promise; a test must notice. ARGS=quorum for some
+mutate: ## of make release: break each promise; a test must notice. ARGS=quorum for some
 	@go run -C internal/lab ./mutate/run $(ARGS)
 
-newest: ## of make check: test with the newest release of each dependency
+newest: ## of make release: test with the newest release of each dependency
 	@bash .ci/newest.sh
 
-servers: ## of make check: test on the newest Redis and Valkey. ARGS='-run TestContract'
+servers: ## of make release: test on the newest Redis and Valkey. ARGS='-run TestContract'
 	@bash .ci/servers.sh $(ARGS)
 
 pin: ## make guard/etcdstore require the current main. ARGS=v0.4.0 for a tag or commit
@@ -37,7 +40,7 @@ fuzz: ## run every fuzz target for FUZZTIME (30s) each
 bench: ## us, other lock libraries and the bare client side by side, or ARGS='-against COMMIT'
 	cd internal/bench && go run . $(ARGS)
 
-clientgo: ## kubestore beside client-go's election: exclusion, requests and hand-over time
+clientgo: ## of make release: kubestore beside client-go's election: exclusion, requests and hand-over time
 	@bash .ci/setup kube-apiserver etcd
 	cd internal/lab/clientgo && go test -count=1 -vet=off -v -gcflags='k8s.io/...=-N -l -dwarf=false' . $(ARGS)
 

@@ -1,16 +1,27 @@
 #!/usr/bin/env bash
-# Checks everything that make test leaves out:
+# Runs the checks that make test leaves out:
 #
-#	.ci/check.sh [format|tidy|vet|lint|workflow|api|installs|race|timing|model|mutate|newest|servers]...
+#	.ci/check.sh            those of a commit
+#	.ci/check.sh release    those of a release, which test the world around us and the tests themselves
+#	.ci/check.sh STEP...    some steps, such as lint, or race:DIRECTORY for the packages below it
+#	.ci/check.sh --list     prints the steps of a commit
 #
-# Without arguments it installs the tools that are missing, and does all of them.
-# race:DIRECTORY tests one module.
+# The first two install the tools that are missing.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . .ci/lib.sh
 
 # Any newer release may find more, so an upgrade is a commit of its own.
 golangci=github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+
+# Each tier has steps that only need the processor, steps that mostly wait for servers (the longest
+# first), and steps that measure real time and so run alone.
+commit_busy="format tidy lint workflow api simulations"
+commit_waiting="$(race_directories | sed 's/^/race:/') installs"
+commit_alone=timing
+release_busy="vet model"
+release_waiting="mutate newest servers"
+release_alone="clientgo lottery"
 
 format() {
 	local wrong
@@ -39,22 +50,34 @@ api() { bash .ci/api.sh; }
 
 installs() { bash .ci/install.sh; }
 
-# The models run on one goroutine each, so the race detector could only slow them.
-race_here() { test_race "$(packages -v "$timing|$model")" -timeout 10m; }
-race() { if [ -n "$1" ]; then cd "$1" && race_here; else each_module race_here; fi; }
+race() { cd "${1:?name a directory}" && test_race "$(packages -v "$timing")" -timeout 10m; }
 
 # One package at a time, with nothing else running and without the race detector:
 # that is what they bound.
 timing_here() { test_some "$(packages "$timing")" -timeout 10m -p 1; }
 timing() { each_module timing_here; }
 
-model() { go test -C internal/lab -count=1 -timeout 10m ./model/...; }
+# The simulations run the real code in virtual time, on one goroutine at a time like the models, so
+# the race detector could only slow them.
+simulations() { cd internal/lab && test_some './model/jobyear ./model/restart' -timeout 10m; }
+
+model() { cd internal/lab && test_some ./model/... -timeout 10m; }
 
 mutate() { go run -C internal/lab ./mutate/run; }
 
 newest() { bash .ci/newest.sh; }
 
 servers() { bash .ci/servers.sh; }
+
+clientgo() { make clientgo; }
+
+# The timing step plays on the other stores. The control group must then show two holders.
+lottery() {
+	local play=(go run -C internal/lab ./faults lottery -seed "${HOLDFAST_TEST_SEED:-1}" -memory 0 -redis 0 -postgres 0 -etcd 0) status=0
+	"${play[@]}" -mysql 40 -mariadb 0 -kubernetes 0 -logs || status=1
+	"${play[@]}" -mysql 12 -mariadb 12 -kubernetes 12 -control || status=1
+	return $status
+}
 
 # in_lanes N NICENESS runs the steps that it reads, N at a time, and prints the output of each when
 # it has ended. It fails at the end if any has failed.
@@ -67,22 +90,28 @@ in_lanes() {
 		[ $status = 0 ]'
 }
 
-# Tests mostly wait for servers, so LANES steps run at a time, the longest first. The steps that
-# only need the processor use what is left of it.
-all_but_timing() {
-	local static others status=0
-	others=$(modules | sed '1d; s/^/race:/')
-	in_lanes 1 19 <<<"format tidy vet lint workflow api model" &
-	static=$!
-	in_lanes "${LANES:-2}" 0 <<<"mutate race:. newest $others servers installs" || status=1
-	wait "$static" || status=1
+# side_by_side TIER runs LANES of its waiting steps at a time. Its busy steps use what is left of
+# the processor.
+side_by_side() {
+	local busy=$1_busy waiting=$1_waiting status=0
+	in_lanes 1 19 <<<"${!busy}" &
+	in_lanes "${LANES:-2}" 0 <<<"${!waiting}" || status=1
+	wait $! || status=1
 	return $status
 }
 
-if [ $# = 0 ]; then
+# shellcheck disable=SC2086 # The lists are split into steps.
+case ${1:-commit} in
+--list)
+	printf '%s\n' $commit_busy $commit_waiting $commit_alone
+	exit
+	;;
+commit | release)
 	bash .ci/setup
-	set -- all_but_timing timing
-fi
+	alone=${1:-commit}_alone
+	set -- "side_by_side:${1:-commit}" ${!alone}
+	;;
+esac
 passed=0 failed=
 for step in "$@"; do
 	echo "== $step"

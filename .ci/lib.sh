@@ -3,19 +3,22 @@
 
 module=$(go list -m)
 
-# Packages that make test leaves to make check, by the end of their path.
-timing='/timing(/|$)' # bounds in real time
-model='/internal/lab/model(/|$)'
-imports='/internal/lab/repo/firewall$' # for other operating systems, too
-scripts='/internal/lab/repo/citest$'
-later="$timing|$model|$imports|$scripts"
+timing='/timing(/|$)' # These packages test bounds in real time, so make test leaves them to make check.
 
 # packages GREP-ARGUMENTS: the packages of the module here whose paths grep -E lets through.
 packages() { go list ./... | grep -E "$@" || true; }
 
 # modules prints the directory of each module, the root first. It leaves internal/lab/clientgo to
-# make clientgo, because client-go takes minutes to build.
+# make release, because client-go takes minutes to build.
 modules() { find . \( -path ./internal/lab/clientgo -o -name testdata -o -name '.?*' \) -prune -o -name go.mod -exec dirname {} \; | LC_ALL=C sort; }
+
+# race_directories prints what the race detector tests, in parts that can run side by side: the
+# modules, with the lab divided into its directories.
+race_directories() {
+	echo .
+	printf '%s\n' internal/lab/*/ | sed 's,/$,,' | grep -vE '/(clientgo|model)$'
+	modules | sed '1d; s,^\./,,' | grep -vx internal/lab
+}
 
 # each_module COMMAND...: runs it in every module, the root first, and fails at
 # the end if any failed.

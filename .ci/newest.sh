@@ -10,7 +10,7 @@ test_upgraded() {
 	go mod tidy
 	go list -m -f '{{if not (or .Indirect .Main)}}{{.Path}} {{.Version}}{{end}}' all
 	go vet ./...
-	test_some "$(packages -v "$later")" -timeout 10m
+	test_some "$(packages -v "$timing")" -timeout 10m
 }
 
 go get -u -t ./...

@@ -22,4 +22,7 @@ tally() {
 
 bash .ci/setup redis-server
 echo "building, which takes some minutes the first time, and testing:"
-test_some "$(packages -v "$later")" -timeout 3m | tally
+# Many tests wait for a server or a process, so more packages run at a time than there are
+# processors, and those that wait longest start first.
+slow='/guard/redisstore$|/internal/command/run$'
+test_some "$(packages "$slow" && packages -v "$slow|$timing")" -timeout 3m -p $(($(getconf _NPROCESSORS_ONLN) + 2)) | tally

@@ -12,21 +12,50 @@ concurrency:
   group: ci-${{ github.event.pull_request.number || github.sha }}
   cancel-in-progress: true
 
+# These jobs are the steps of .ci/run, each on a machine of its own.
 jobs:
-  ci:
+  list:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    container: golang:1.26-bookworm
+    outputs:
+      steps: ${{ steps.list.outputs.steps }}
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - id: list
+        shell: bash
+        run: |
+          steps=$(bash .ci/check.sh --list | sed 's/.*/"&"/' | paste -sd ,)
+          echo "steps=[\"test\",$steps]" >>"$GITHUB_OUTPUT"
+
+  step:
+    needs: list
+    name: ${{ matrix.step }}
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ${{ fromJSON(needs.list.outputs.steps) }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
     container:
-      image: golang:1.26-bookworm # .ci/servers.sh needs Debian.
+      image: golang:1.26-bookworm
       options: --init # Tests kill process trees, and the orphans must be reaped.
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           fetch-depth: 0 # The compatibility and installation checks build older commits.
           persist-credentials: false
-      - name: Own the checkout, so that git trusts it
-        run: chown -R "$(id -u):$(id -g)" .
-      - uses: mamba-org/setup-micromamba@v2 # .ci/setup gets MySQL and kube-apiserver with it.
-        with:
-          init-shell: none
-      - run: .ci/run
+      - uses: ./.github/actions/setup
+      - run: if [ "$STEP" = test ]; then make test; else bash .ci/check.sh "$STEP"; fi
+        env:
+          STEP: ${{ matrix.step }}
+
+  ci: # A branch rule can require this one job, whatever the steps are called.
+    needs: step
+    if: always()
+    runs-on: ubuntu-latest
+    steps:
+      - run: test "$RESULT" = success
+        env:
+          RESULT: ${{ needs.step.result }}

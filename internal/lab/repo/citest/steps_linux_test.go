@@ -1,9 +1,11 @@
 package citest_test
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -21,39 +23,90 @@ echo "$call" >>"$CALLS"
 case $call in *"$FAILS"*) exit 255 ;; esac
 `
 
-func TestEveryStepRunsAndAnyFailureFailsTheCheck(t *testing.T) {
-	const none = "no step"
-	files := fstest.MapFS{"go.mod": {}, "nested/go.mod": {}, ".ci/setup": {}}
+// standInRepository returns a repository with the real check.sh, in which all else is a stand-in.
+func standInRepository(t *testing.T) string {
+	t.Helper()
+	files := fstest.MapFS{".ci/setup": {}}
+	for _, dir := range []string{".", "nested", "internal/lab", "internal/lab/clientgo"} {
+		files[filepath.Join(dir, "go.mod")] = &fstest.MapFile{}
+	}
+	for _, dir := range []string{"compat", "model"} {
+		files["internal/lab/"+dir+"/doc.go"] = &fstest.MapFile{}
+	}
 	for _, name := range []string{".ci/check.sh", ".ci/lib.sh"} {
 		script, err := os.ReadFile("../../../../" + name)
 		require.NoError(t, err)
 		files[name] = &fstest.MapFile{Data: script}
 	}
-	standIn := &fstest.MapFile{Data: []byte(tool), Mode: 0o700}
-	files["bin/go"], files["bin/gofmt"] = standIn, standIn
-	steps := []string{"workflow.sh", "api.sh", "install.sh", "newest.sh", "servers.sh"}
-	for _, name := range steps {
-		files[".ci/"+name] = standIn
+	for _, name := range []string{
+		"bin/go", "bin/gofmt", "bin/make", ".ci/workflow.sh", ".ci/api.sh", ".ci/install.sh", ".ci/newest.sh", ".ci/servers.sh",
+	} {
+		files[name] = &fstest.MapFile{Data: []byte(tool), Mode: 0o700}
 	}
-	steps = append(steps, "gofmt", "mod tidy", "go vet", "golangci-lint", "./model/...", "mutate/run",
-		"standin in root", "standin in nested", "timing in root", "timing in nested")
 	dir := filepath.Join(t.TempDir(), "root")
 	require.NoError(t, os.CopyFS(dir, files))
+	return dir
+}
 
-	for _, fails := range []string{none, "go vet", "mutate/run", "standin in nested", "timing in root"} {
-		t.Run(fails, func(t *testing.T) {
-			log := filepath.Join(t.TempDir(), "calls")
-			cmd := exec.CommandContext(t.Context(), "bash", dir+"/.ci/check.sh")
-			cmd.Env = append(cmd.Environ(), "PATH="+dir+"/bin:"+os.Getenv("PATH"), "CALLS="+log, "FAILS="+fails)
-			out, err := cmd.CombinedOutput()
-			assert.Equal(t, fails == none, err == nil, "%v\n%s", err, out)
-			calls, err := os.ReadFile(log)
-			require.NoError(t, err)
-			for _, step := range steps {
-				assert.Contains(t, string(calls), step)
-			}
-			_, after, _ := strings.Cut(string(calls), "timing in root\n")
-			assert.Equal(t, 1, strings.Count(after, "\n"), "the timing packages run last, and alone:\n%s", calls)
-		})
+const none = "no step"
+
+// check runs check.sh in dir, and returns its output and the calls of the stand-ins. The script
+// must fail exactly if a call does.
+func check(t *testing.T, dir, fails string, args ...string) (out string, calls []string) {
+	t.Helper()
+	log := filepath.Join(t.TempDir(), "calls")
+	require.NoError(t, os.WriteFile(log, nil, 0o600))
+	cmd := exec.CommandContext(t.Context(), "bash", append([]string{dir + "/.ci/check.sh"}, args...)...)
+	cmd.Env = append(cmd.Environ(), "PATH="+dir+"/bin:"+os.Getenv("PATH"), "CALLS="+log, "FAILS="+fails)
+	printed, err := cmd.CombinedOutput()
+	assert.Equal(t, fails == none, err == nil, "%v\n%s", err, printed)
+	text, err := os.ReadFile(log)
+	require.NoError(t, err)
+	return string(printed), slices.Collect(strings.Lines(string(text)))
+}
+
+func TestEveryStepRunsAndAnyFailureFailsTheCheck(t *testing.T) {
+	dir := standInRepository(t)
+	for _, tier := range []struct {
+		args, together, alone, fails []string
+	}{
+		{
+			together: []string{
+				"gofmt", "mod tidy", "golangci-lint", "workflow.sh", "api.sh", "install.sh", "./model/jobyear",
+				"standin in root", "standin in nested", "standin in compat",
+			},
+			alone: []string{"timing in root", "timing in lab", "timing in nested"},
+			fails: []string{none, "golangci-lint", "standin in nested", "timing in root"},
+		},
+		{
+			args:     []string{"release"},
+			together: []string{"go vet", "./model/...", "mutate/run", "newest.sh", "servers.sh"},
+			alone:    []string{"make clientgo", "-logs", "-control"},
+			fails:    []string{none, "go vet", "mutate/run", "make clientgo", "-logs", "-control"},
+		},
+	} {
+		for _, fails := range tier.fails {
+			t.Run(fmt.Sprint(tier.args, fails), func(t *testing.T) {
+				_, calls := check(t, dir, fails, tier.args...)
+				require.Greater(t, len(calls), len(tier.alone))
+				first := len(calls) - len(tier.alone)
+				for _, step := range tier.together {
+					assert.Contains(t, strings.Join(calls[:first], ""), step)
+				}
+				for i, step := range tier.alone {
+					assert.Contains(t, calls[first+i], step, "what measures real time runs last, and alone")
+				}
+			})
+		}
 	}
+}
+
+// The GitHub workflow makes a job of each listed step.
+func TestTheListedStepsAreTheWholeCheck(t *testing.T) {
+	dir := standInRepository(t)
+	list, calls := check(t, dir, none, "--list")
+	assert.Empty(t, calls)
+	_, got := check(t, dir, none, strings.Fields(list)...)
+	_, want := check(t, dir, none)
+	assert.ElementsMatch(t, want, got)
 }
