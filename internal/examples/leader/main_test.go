@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -57,7 +58,7 @@ func TestTheNextPodLeadsAtOnceWhenTheLeaderIsStopped(t *testing.T) {
 		pod.Env = append(os.Environ(), "POD=1", "POD_ADDR="+address, "REDIS_ADDR="+server.Addr())
 		pod.Stdout, pod.Stderr = pods, stderr
 		require.NoError(t, pod.Start())
-		done, err := redistest.Reap(pod.Process)
+		done, err := proc.Reap(pod.Process)
 		require.NoError(t, err)
 		t.Cleanup(done)
 		return pod

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -38,7 +39,7 @@ func TestSIGTERMLetsARequestAndARunFinishAndEndsTheTerm(t *testing.T) {
 	output, err := service.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, service.Start())
-	done, err := redistest.Reap(service.Process)
+	done, err := proc.Reap(service.Process)
 	require.NoError(t, err)
 	t.Cleanup(done)
 	lines, said := bufio.NewScanner(output), map[string]bool{}

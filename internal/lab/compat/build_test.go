@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 const (
@@ -51,7 +51,7 @@ var built = map[string]bool{}
 // test binary.
 func (v version) artifact(t *testing.T, name string, build func(path string)) string {
 	t.Helper()
-	dir, err := redistest.Dir()
+	dir, err := proc.Dir()
 	require.NoError(t, err)
 	path := filepath.Join(dir, string(v), name)
 	if !built[path] {

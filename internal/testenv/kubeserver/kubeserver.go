@@ -18,7 +18,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/internal/etcdbin"
 	"github.com/holdfast-go/holdfast/internal/kubeclient"
-	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 const startLimit = 3 * time.Minute
@@ -49,7 +49,7 @@ func Start() (*Server, error) {
 	if _, err := os.Stat(s.binary); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotInstalled, err)
 	}
-	root, err := redistest.Dir()
+	root, err := proc.Dir()
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,7 @@ import (
 	"os/exec"
 	"time"
 
-	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 type process struct {
@@ -27,7 +27,7 @@ func launch(dir, binary string, args ...string) (*process, error) {
 	if err := p.cmd.Start(); err != nil {
 		return nil, err
 	}
-	done, err := redistest.Reap(p.cmd.Process)
+	done, err := proc.Reap(p.cmd.Process)
 	if err != nil {
 		_ = p.cmd.Process.Kill()
 		return nil, err

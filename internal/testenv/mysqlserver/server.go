@@ -14,7 +14,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // Each server has this administrator and this empty database.
@@ -51,7 +51,7 @@ func Start(f Flavor, options ...string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	root, err := redistest.Dir()
+	root, err := proc.Dir()
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (s *Server) run(more ...string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	done, err := redistest.Reap(cmd.Process)
+	done, err := proc.Reap(cmd.Process)
 	if err != nil {
 		return errors.Join(err, cmd.Process.Kill(), cmd.Wait())
 	}

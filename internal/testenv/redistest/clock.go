@@ -7,33 +7,26 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 //go:embed shim/clock.c
 var shimSource []byte
 
-var shim struct {
-	once sync.Once
-	path string
-	err  error
-}
+var shim = sync.OnceValues(buildShim)
 
 // NodesWithClock is [Nodes] with wall clocks of their own, which start ahead of
-// ours by offset, and which [Server.SetClock] steps. A C compiler is needed; the
-// test fails without one when the environment variable CI is set, and is skipped
-// otherwise.
+// ours by offset, and which [Server.SetClock] steps. A C compiler is needed; see
+// [proc.Check] for what happens without one.
 func NodesWithClock(t testing.TB, n int, offset time.Duration, args ...string) []*Server {
 	t.Helper()
-	shim.once.Do(func() { shim.path, shim.err = buildShim() })
-	if shim.err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(shim.err)
-		}
-		t.Skip(shim.err)
-	}
+	_, err := shim()
+	proc.Check(t, err)
 	return startAll(t, n, setup{clock: &offset, args: args})
 }
 
@@ -53,18 +46,18 @@ func (s *Server) StopClock(at time.Time) {
 
 func (s *Server) changeClock(word, ns int64) {
 	s.t.Helper()
-	if s.p.clock == nil {
+	if s.setup.clock == nil {
 		s.t.Errorf("redistest: the clock of server %s is everybody's, use NodesWithClock", s.Addr())
 		return
 	}
-	s.check(s.p.writeClock(word, ns))
-	if s.p.valkey {
+	s.check(writeClock(s.p.Dir, word, ns))
+	if strings.Contains(s.p.Log(), "Valkey") {
 		time.Sleep(time.Millisecond) // it looks at the clock no more often
 	}
 }
 
 func buildShim() (string, error) {
-	root, err := reaperRoot()
+	root, err := proc.Dir()
 	if err != nil {
 		return "", err
 	}
@@ -74,16 +67,14 @@ func buildShim() (string, error) {
 	}
 	out, err := exec.Command("cc", "-O2", "-Wall", "-shared", "-fPIC", "-o", path, source).CombinedOutput()
 	if err != nil {
-		return "", fmt.Errorf("redistest: building the clock: %w: %s; install a C compiler (apt-get install gcc)", err, out)
+		return "", fmt.Errorf("redistest: a C compiler that builds the clock is %w (apt-get install gcc): %w: %s", proc.ErrMissing, err, out)
 	}
 	return path, nil
 }
 
-func (p *process) setClock(offset time.Duration) error { return p.writeClock(0, int64(offset)) }
-
 // writeClock writes the 8 bytes at once: the server reads them at any time.
-func (p *process) writeClock(word, ns int64) error {
-	f, err := os.OpenFile(p.clockFile(), os.O_RDWR|os.O_CREATE, 0o600)
+func writeClock(dir string, word, ns int64) error {
+	f, err := os.OpenFile(clockFile(dir), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}
@@ -92,8 +83,9 @@ func (p *process) writeClock(word, ns int64) error {
 	return err
 }
 
-func (p *process) clockFile() string { return filepath.Join(p.dir, "clock") }
+func clockFile(dir string) string { return filepath.Join(dir, "clock") }
 
-func (p *process) clockEnv() ([]string, error) {
-	return append(os.Environ(), "LD_PRELOAD="+shim.path, "CLOCK_OFFSET="+p.clockFile()), shim.err
+func clockEnv(dir string) []string {
+	path, _ := shim() // NodesWithClock has checked the error.
+	return append(os.Environ(), "LD_PRELOAD="+path, "CLOCK_OFFSET="+clockFile(dir))
 }

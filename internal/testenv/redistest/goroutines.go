@@ -67,6 +67,7 @@ func goroutines() map[string]string {
 func ours(stack string) bool {
 	for _, mark := range []string{
 		"holdfast/internal/testenv/redistest.",
+		"holdfast/internal/testenv/proc.",
 		"created by testing.",
 		"os/signal.loop",
 	} {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -50,7 +51,7 @@ func TestChild(t *testing.T) {
 		asleep := exec.Command("sleep", "600")
 		asleep.Stdout = os.Stdout
 		require.NoError(t, asleep.Start())
-		_, err := redistest.Reap(asleep.Process)
+		_, err := proc.Reap(asleep.Process)
 		require.NoError(t, err)
 		fmt.Println("addr", own.Addr())
 		fmt.Println("addr", frozen.Addr())

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // Proxy is a TCP link to one server whose behaviour a test can change while it
@@ -74,8 +76,8 @@ func newProxy(t testing.TB, target string, raw bool) *Proxy {
 		t: t, raw: raw, target: target, changed: make(chan struct{}),
 		conns: make(map[*conn]struct{}), commands: make(map[string]int64),
 	}
-	port, err := onPort(false, func(port int) error {
-		p.addr = loopback(port)
+	port, err := proc.OnPort(false, func(port int) error {
+		p.addr = proc.Loopback(port)
 		return p.listen()
 	})
 	if err != nil {
@@ -83,7 +85,7 @@ func newProxy(t testing.TB, target string, raw bool) *Proxy {
 	}
 	t.Cleanup(func() {
 		p.close()
-		givePort(port)
+		proc.GivePort(port)
 	})
 	return p
 }
@@ -262,7 +264,7 @@ func (p *Proxy) listen() error {
 	}
 	l, err := net.Listen("tcp", p.addr)
 	if err != nil {
-		return fmt.Errorf("%w: proxy: %w", errPortTaken, err)
+		return fmt.Errorf("%w: proxy: %w", proc.ErrPortTaken, err)
 	}
 	p.listener = l
 	p.wg.Go(func() {

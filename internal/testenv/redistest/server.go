@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // Server is one redis-server process on a loopback port. Its methods report
@@ -12,7 +14,8 @@ import (
 // any goroutine.
 type Server struct {
 	t      testing.TB
-	p      *process
+	p      *proc.Server
+	setup  setup
 	shared bool
 	stats  *stats
 }
@@ -34,44 +37,21 @@ func Nodes(t testing.TB, n int, args ...string) []*Server {
 // spends most of its start waiting.
 func startAll(t testing.TB, n int, like setup) []*Server {
 	t.Helper()
-	binary := Binary(t)
-	type result struct {
-		p   *process
-		err error
-	}
-	results := make(chan result, n)
-	for range n {
-		go func() {
-			p, err := launch(binary, like)
-			results <- result{p, err}
-		}()
-	}
+	started, err := proc.StartAll(slices.Repeat([]proc.Spec{like.spec()}, n)...)
+	proc.Check(t, err)
 	var servers []*Server
-	var failed error
-	for range n {
-		r := <-results
-		if r.err != nil {
-			failed = r.err
-			continue
-		}
-		servers = append(servers, &Server{t: t, p: r.p, stats: &stats{own: make(map[string]int64)}})
-		t.Cleanup(func() {
-			if err := r.p.end(); err != nil {
-				t.Errorf("redistest: %v", err)
-			}
-		})
-	}
-	if failed != nil {
-		t.Fatal(failed)
+	for _, p := range started {
+		t.Cleanup(p.Close)
+		servers = append(servers, &Server{t: t, p: p, setup: like, stats: &stats{own: make(map[string]int64)}})
 	}
 	return servers
 }
 
 // Addr returns host:port of the server; it stays the same over a restart.
-func (s *Server) Addr() string { return loopback(s.p.port) }
+func (s *Server) Addr() string { return s.p.Addr() }
 
 // Port returns the port of Addr.
-func (s *Server) Port() int { return s.p.port }
+func (s *Server) Port() int { return s.p.Port }
 
 // Options returns new client options for the server: address, and the password
 // when it was started with --requirepass. All else is go-redis' default.
@@ -80,8 +60,8 @@ func (s *Server) Options() *redis.Options {
 }
 
 func (s *Server) password() string {
-	if i := slices.Index(s.p.args, "--requirepass"); i >= 0 && i+1 < len(s.p.args) {
-		return s.p.args[i+1]
+	if i := slices.Index(s.setup.args, "--requirepass"); i >= 0 && i+1 < len(s.setup.args) {
+		return s.setup.args[i+1]
 	}
 	return ""
 }
@@ -105,7 +85,7 @@ func newClient(t testing.TB, o *redis.Options, edit []func(*redis.Options)) *red
 func (s *Server) Stop() {
 	s.t.Helper()
 	if s.owned("stop") {
-		s.check(s.p.stop())
+		s.check(s.p.Stop())
 	}
 }
 
@@ -113,7 +93,7 @@ func (s *Server) Stop() {
 func (s *Server) Kill() {
 	s.t.Helper()
 	if s.owned("kill") {
-		s.p.kill()
+		s.p.Kill()
 	}
 }
 
@@ -123,7 +103,8 @@ func (s *Server) Kill() {
 func (s *Server) Restart() {
 	s.t.Helper()
 	if s.owned("restart") {
-		s.check(s.p.restart())
+		s.check(s.p.Stop())
+		s.check(s.p.Restart())
 	}
 }
 
@@ -133,7 +114,7 @@ func (s *Server) Restart() {
 func (s *Server) Freeze() {
 	s.t.Helper()
 	if s.owned("freeze") {
-		s.check(s.p.setFrozen(true))
+		s.check(s.p.Freeze())
 	}
 }
 
@@ -141,7 +122,7 @@ func (s *Server) Freeze() {
 func (s *Server) Thaw() {
 	s.t.Helper()
 	if s.owned("thaw") {
-		s.check(s.p.setFrozen(false))
+		s.check(s.p.Thaw())
 	}
 }
 

@@ -5,11 +5,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 var sharedServer = struct {
 	once  sync.Once
-	p     *process
+	p     *proc.Server
 	stats stats
 	err   error
 }{stats: stats{own: make(map[string]int64)}}
@@ -22,12 +24,9 @@ var sharedServer = struct {
 // uses [Start], which takes some 20 ms.
 func Shared(t testing.TB) *Server {
 	t.Helper()
-	binary := Binary(t)
 	s := &sharedServer
-	s.once.Do(func() { s.p, s.err = launch(binary, setup{}) })
-	if s.err != nil {
-		t.Fatal(s.err)
-	}
+	s.once.Do(func() { s.p, s.err = proc.Start(setup{}.spec()) })
+	proc.Check(t, s.err)
 	return &Server{t: t, p: s.p, shared: true, stats: &s.stats}
 }
 

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // startLimit is ample: a server is ready within a second or two on an idle machine.
@@ -46,7 +46,7 @@ func Binary(t testing.TB, name string, folders ...string) string {
 // Dir returns a new folder that [Command] may write to, removed after the test.
 func Dir(t testing.TB) string {
 	t.Helper()
-	root, err := redistest.Dir() // root's t.TempDir is closed to others, and a killed test leaves it
+	root, err := proc.Dir() // root's t.TempDir is closed to others, and a killed test leaves it
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +130,7 @@ func run(t testing.TB, cmd *exec.Cmd, ready string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	done, err := redistest.Reap(cmd.Process)
+	done, err := proc.Reap(cmd.Process)
 	if err != nil {
 		return err
 	}

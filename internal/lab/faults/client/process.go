@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 const startLimit = 30 * time.Second
@@ -60,7 +60,7 @@ func Start(program string, j Job) (*Process, error) {
 	if err := p.cmd.Start(); err != nil {
 		return nil, err
 	}
-	if p.gone, err = redistest.Reap(p.cmd.Process); err != nil {
+	if p.gone, err = proc.Reap(p.cmd.Process); err != nil {
 		_ = p.cmd.Process.Kill()
 		return nil, err
 	}

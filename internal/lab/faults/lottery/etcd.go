@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/etcdstore"
 	"github.com/holdfast-go/holdfast/internal/etcdbin"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/tb"
-	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // etcdServer serves all plays of a process, one after the other.
@@ -29,7 +29,7 @@ type etcdServer struct {
 }
 
 func startEtcd(t *testing.T) *etcdServer {
-	root, err := redistest.Dir()
+	root, err := proc.Dir()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func (s *etcdServer) start() error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	done, err := redistest.Reap(cmd.Process)
+	done, err := proc.Reap(cmd.Process)
 	if err != nil {
 		return err
 	}

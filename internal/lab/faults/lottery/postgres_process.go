@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 const recovers = 20 * time.Second
@@ -69,7 +69,7 @@ func (s *postgresServer) freeze(lasts time.Duration) error {
 			}
 			p := &os.Process{Pid: pid}
 			frozen = append(frozen, p)
-			done, err := redistest.Reap(p)
+			done, err := proc.Reap(p)
 			if err != nil {
 				return err
 			}

@@ -1,4 +1,4 @@
-package redistest
+package proc
 
 import (
 	"errors"
@@ -29,32 +29,31 @@ var ports struct {
 	blocks []net.Listener
 }
 
-var (
-	errNoPort    = errors.New("redistest: no port is free")
-	errPortTaken = errors.New("redistest: port is taken")
-)
+// ErrPortTaken reports that another program listens on a port.
+var ErrPortTaken = errors.New("proc: port is taken")
 
-// onPort takes a port for listen. If it finds it taken, the next one is tried: a
+// OnPort takes a port for listen. If that returns [ErrPortTaken], the next one is tried: a
 // foreign program may have been faster, and a process that is just being started
 // has for a moment what was open here when it was forked.
-func onPort(bus bool, listen func(port int) error) (port int, err error) {
+func OnPort(bus bool, listen func(port int) error) (port int, err error) {
 	for range 50 {
-		if port, err = takePort(bus); err != nil {
+		if port, err = TakePort(bus); err != nil {
 			return 0, err
 		}
 		if err = listen(port); err == nil {
 			return port, nil
 		}
-		givePort(port)
-		if !errors.Is(err, errPortTaken) {
+		GivePort(port)
+		if !errors.Is(err, ErrPortTaken) {
 			break
 		}
 	}
 	return 0, err
 }
 
-// takePort returns a port nobody listens on right now.
-func takePort(bus bool) (int, error) {
+// TakePort returns a port nobody listens on right now. With bus, the port of a Redis Cluster's
+// bus is free too.
+func TakePort(bus bool) (int, error) {
 	ports.mu.Lock()
 	defer ports.mu.Unlock()
 	for {
@@ -65,13 +64,13 @@ func takePort(bus bool) (int, error) {
 			}
 		}
 		if !takeBlock() {
-			return 0, errNoPort
+			return 0, errors.New("proc: no port is free")
 		}
 	}
 }
 
-// givePort gives back what takePort returned.
-func givePort(port int) {
+// GivePort gives back what [TakePort] or [OnPort] returned.
+func GivePort(port int) {
 	ports.mu.Lock()
 	defer ports.mu.Unlock()
 	ports.free = append(ports.free, port)
@@ -80,7 +79,7 @@ func givePort(port int) {
 func takeBlock() bool {
 	for _, n := range rand.Perm((lastPort - firstPort) / blockSize) {
 		first := firstPort + n*blockSize
-		l, err := net.Listen("tcp", loopback(first))
+		l, err := net.Listen("tcp", Loopback(first))
 		if err != nil {
 			continue
 		}
@@ -94,11 +93,12 @@ func takeBlock() bool {
 }
 
 func free(port int) bool {
-	l, err := net.Listen("tcp", loopback(port))
+	l, err := net.Listen("tcp", Loopback(port))
 	if err != nil {
 		return false
 	}
 	return l.Close() == nil
 }
 
-func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+// Loopback returns the address of a port of 127.0.0.1.
+func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
