@@ -1,42 +1,51 @@
-// Package postgres gives tests a real PostgreSQL.
+// Package postgres gives tests and the benchmark a real PostgreSQL.
 package postgres
 
 import (
-	"fmt"
-	"os/exec"
-	"path/filepath"
+	"slices"
 	"strconv"
+	"syscall"
 	"testing"
 
-	"github.com/holdfast-go/holdfast/internal/testenv/server"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
-// Binary returns the path of one of PostgreSQL's programs. See [server.Binary] for what happens
-// without it.
-func Binary(t testing.TB, name string) string {
-	t.Helper()
-	return server.Binary(t, name, "/usr/lib/postgresql/*/bin") // Debian keeps them out of PATH
+// NoSync is the setting for tests, which kill servers but not machines.
+const NoSync = "fsync=off"
+
+// Program returns one of PostgreSQL's programs, which Debian keeps out of PATH.
+func Program(name string) proc.Program {
+	return proc.Find(name, "run .ci/setup postgres", "/usr/lib/postgresql/*/bin")
 }
 
-// Start runs a server for the rest of the test, empty and on a port of its own,
-// and returns the URL of its database for pgx and lib/pq. A setting is one of
+// Spec describes an empty server that keeps its data in the folder "data". A setting is one of
 // postgresql.conf, such as "max_connections=200".
+func Spec(settings ...string) proc.Spec {
+	initdb := []string{"--pgdata", "data", "--username", "postgres", "--auth", "trust", "--encoding", "UTF8", "--no-locale"}
+	if slices.Contains(settings, NoSync) {
+		initdb = append(initdb, "--no-sync")
+	}
+	return proc.Spec{
+		Program: Program("postgres"),
+		Setup:   func(s *proc.Server) error { return s.Run(Program("initdb"), initdb...) },
+		Args: func(_ string, port int) []string {
+			args := []string{"-D", "data", "-p", strconv.Itoa(port), "-h", "127.0.0.1", "-k", ""}
+			for _, s := range settings {
+				args = append(args, "-c", s)
+			}
+			return args
+		},
+		Ready:      "database system is ready to accept connections",
+		KillSignal: syscall.SIGQUIT, // Each backend has its own process group, and the server passes this on.
+		NoRoot:     true,
+	}
+}
+
+// DSN returns the URL of a server's database for pgx and lib/pq.
+func DSN(s *proc.Server) string { return "postgres://postgres@" + s.Addr() + "/postgres?sslmode=disable" }
+
+// Start runs a server with [NoSync] for the rest of the test, and returns its [DSN].
 func Start(t testing.TB, settings ...string) (dsn string) {
 	t.Helper()
-	binary := Binary(t, "postgres")
-	dir := server.Dir(t)
-	data := filepath.Join(dir, "data")
-	initdb := server.Command(t, dir, Binary(t, "initdb"),
-		"--pgdata", data, "--username", "postgres", "--auth", "trust", "--encoding", "UTF8", "--no-locale", "--no-sync")
-	if out, err := initdb.CombinedOutput(); err != nil {
-		t.Fatalf("postgres: initdb: %v\n%s", err, out)
-	}
-	port := server.Start(t, "database system is ready to accept connections", func(port int) *exec.Cmd {
-		args := []string{"-D", data, "-p", strconv.Itoa(port), "-h", "127.0.0.1", "-k", "", "-F"} // no fsync: tests kill servers, not machines
-		for _, s := range settings {
-			args = append(args, "-c", s)
-		}
-		return server.Command(t, dir, binary, args...)
-	})
-	return fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable", port)
+	return DSN(proc.Use(t, Spec(append([]string{NoSync}, settings...)...)))
 }

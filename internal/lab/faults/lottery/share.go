@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/etcdbin"
-	"github.com/holdfast-go/holdfast/internal/lab/faults/tb"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
 )
 
@@ -31,7 +30,8 @@ var side = map[Ground]int{Memory: 1, Redis: 8, Postgres: 2, Etcd: 4, MySQL: 2, M
 func missing(on Ground) error {
 	switch on {
 	case Postgres:
-		return tb.Run("lottery", func(t *tb.T) { postgres.Binary(t, "postgres") })
+		_, err := postgres.Program("postgres")()
+		return err
 	case MySQL, MariaDB:
 		_, err := flavors[on].Binary()
 		return err

@@ -23,7 +23,7 @@ func TestNoSettingsBreakTheLock(t *testing.T) {
 }
 
 func TestNoSettingsBreakTheLockInPostgreSQL(t *testing.T) {
-	postgres.Binary(t, "postgres") // or it says what is missing
+	postgres.Program("postgres").Require(t) // or it says what is missing
 	for _, total := range draw(t, map[lottery.Ground]int{lottery.Postgres: 10 * runtime.NumCPU()}) {
 		assert.Positive(t, total.Overs, "no name went from one process to another")
 	}

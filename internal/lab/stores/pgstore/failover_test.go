@@ -4,9 +4,6 @@ import (
 	"errors"
 	"net"
 	"net/url"
-	"os/exec"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,22 +14,19 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
-	"github.com/holdfast-go/holdfast/internal/testenv/server"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // standby starts a server that follows the one at dsn, and returns its address.
 func standby(t *testing.T, dsn string) string {
 	t.Helper()
-	dir := server.Dir(t)
-	data := filepath.Join(dir, "data")
-	copied := server.Command(t, dir, postgres.Binary(t, "pg_basebackup"),
-		"--pgdata", data, "--dbname", dsn, "--write-recovery-conf", "--checkpoint", "fast", "--no-sync")
-	out, err := copied.CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	port := server.Start(t, "ready to accept read-only connections", func(port int) *exec.Cmd {
-		return server.Command(t, dir, postgres.Binary(t, "postgres"), "-D", data, "-p", strconv.Itoa(port), "-h", "127.0.0.1", "-k", "", "-F")
-	})
-	return "127.0.0.1:" + strconv.Itoa(port)
+	spec := postgres.Spec(postgres.NoSync)
+	spec.Ready = "ready to accept read-only connections"
+	spec.Setup = func(s *proc.Server) error {
+		return s.Run(postgres.Program("pg_basebackup"),
+			"--pgdata", "data", "--dbname", dsn, "--write-recovery-conf", "--checkpoint", "fast", "--no-sync")
+	}
+	return proc.Use(t, spec).Addr()
 }
 
 func TestSynchronousReplicationKeepsLeasesOverAFailover(t *testing.T) {

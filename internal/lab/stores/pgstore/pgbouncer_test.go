@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -15,18 +14,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard/pgstore"
-	"github.com/holdfast-go/holdfast/internal/testenv/server"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // bouncer returns the address of a PgBouncer in transaction mode before the server at dsn.
 func bouncer(t *testing.T, dsn string) string {
 	t.Helper()
-	binary, dir := server.Binary(t, "pgbouncer", "/usr/sbin"), server.Dir(t)
 	u, err := url.Parse(dsn)
 	require.NoError(t, err)
-	port := server.Start(t, "process up", func(port int) *exec.Cmd {
-		config := filepath.Join(dir, "pgbouncer.ini")
-		require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, `[databases]
+	configure := func(s *proc.Server) error {
+		return os.WriteFile(filepath.Join(s.Dir, "pgbouncer.ini"), fmt.Appendf(nil, `[databases]
 postgres = host=%[1]s port=%[2]s user=postgres
 small = host=%[1]s port=%[2]s user=postgres dbname=postgres pool_size=1
 [pgbouncer]
@@ -36,10 +33,13 @@ unix_socket_dir =
 auth_type = any
 pool_mode = transaction
 ignore_startup_parameters = extra_float_digits
-`, u.Hostname(), u.Port(), port), 0o644))
-		return server.Command(t, dir, binary, config)
+`, u.Hostname(), u.Port(), s.Port), 0o644)
+	}
+	s := proc.Use(t, proc.Spec{
+		Program: proc.Find("pgbouncer", "run .ci/setup pgbouncer", "/usr/sbin"), Setup: configure, Ready: "process up", NoRoot: true,
+		Args: func(string, int) []string { return []string{"pgbouncer.ini"} },
 	})
-	return strings.Replace(dsn, u.Host, fmt.Sprint("127.0.0.1:", port), 1)
+	return strings.Replace(dsn, u.Host, s.Addr(), 1)
 }
 
 // Each transaction may get another connection of PgBouncer's, without the statements that were prepared.
