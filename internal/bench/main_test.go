@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,10 +15,11 @@ import (
 	"github.com/holdfast-go/holdfast/internal/bench/against"
 	"github.com/holdfast-go/holdfast/internal/bench/contest"
 	"github.com/holdfast-go/holdfast/internal/bench/report"
-	"github.com/holdfast-go/holdfast/internal/bench/server"
 	"github.com/holdfast-go/holdfast/internal/bench/stats"
 	"github.com/holdfast-go/holdfast/internal/bench/work"
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
+	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
 // The test binary is its own child in W4 and W5, and one of the two programs that a
@@ -135,24 +135,9 @@ func smoke(t *testing.T, names []string) []work.Result {
 
 func binary(t *testing.T) string {
 	t.Helper()
-	name := os.Getenv("HOLDFAST_REDIS_SERVER")
-	if name == "" {
-		name = "redis-server"
-	}
-	path, err := exec.LookPath(name)
-	if err == nil {
-		_, err = server.PostgresVersion()
-	}
-	if err == nil {
-		_, err = mysqlserver.MySQL.Binary()
-	}
-	if err != nil && os.Getenv("CI") == "" {
-		t.Skipf("no server to measure: %v", err)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
+	postgres.Program("postgres").Require(t)
+	mysqlserver.MySQL.Program().Require(t)
+	return redistest.Binary(t)
 }
 
 func contains(results []work.Result, workload, contestant string) bool {

@@ -96,9 +96,7 @@ var commandStores = map[string]func(*testing.T) (guard.Store, string){
 		return s, "--schema locks --store " + url
 	},
 	"mysql": func(t *testing.T) (guard.Store, string) {
-		server, err := mysqlserver.Start(mysqlserver.MariaDB)
-		require.NoError(t, err)
-		t.Cleanup(server.Stop)
+		server := mysqlserver.Use(t, mysqlserver.MariaDB)
 		s, err := mysqlstore.Open("mysql", server.DSN())
 		require.NoError(t, err)
 		t.Cleanup(func() { s.Close() })

@@ -1,17 +1,11 @@
 package mysqlserver
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
+	"strings"
 
 	"github.com/holdfast-go/holdfast/internal/testenv/proc"
-	"strings"
 )
 
 // Flavor selects a server.
@@ -23,70 +17,44 @@ const (
 	MySQL   Flavor = "MySQL"
 )
 
-// ErrMissing reports that a server is not installed. Tests fail on it in CI, and skip elsewhere.
-var ErrMissing = errors.New("mysqlserver: not installed (run .ci/setup mariadb mysql)")
-
-// Binary returns the path of the server's program, or [ErrMissing].
-func (f Flavor) Binary() (string, error) {
-	candidates := []string{"mariadbd", "/usr/sbin/mariadbd"}
+// Program returns the server's program.
+func (f Flavor) Program() proc.Program {
 	if f == MySQL { // The mysqld in PATH may be MariaDB.
-		cache := cmp.Or(os.Getenv("XDG_CACHE_HOME"), filepath.Join(os.Getenv("HOME"), ".cache"))
-		candidates = []string{filepath.Join(cache, "holdfast", "mysqld", "bin", "mysqld")}
+		return proc.Cached("mysqld", "mysql")
 	}
-	for _, name := range candidates {
-		if path, err := exec.LookPath(name); err == nil {
-			return path, nil
-		}
-	}
-	return "", fmt.Errorf("%w: %s", ErrMissing, f)
+	return mariaDB("mariadbd")
 }
+
+func mariaDB(name string) proc.Program { return proc.Find(name, "run .ci/setup mariadb", "/usr/sbin") }
 
 // Version returns a text such as "MySQL 9.6.0".
 func (f Flavor) Version() (string, error) {
-	binary, err := f.Binary()
-	if err != nil {
-		return "", err
-	}
-	out, err := exec.Command(binary, "--no-defaults", "--version").Output()
-	_, version, _ := strings.Cut(string(out), " Ver ")
+	out, err := f.Program().Output("--no-defaults", "--version")
+	_, version, _ := strings.Cut(out, " Ver ")
 	version, _, _ = strings.Cut(version, " ")
 	return string(f) + " " + version, err
 }
 
-// install creates a data directory below dir, and returns the options that select it.
-func (f Flavor) install(binary, dir string) ([]string, error) {
+// options returns what both the installer and the server are started with.
+func (f Flavor) options(dir string) []string {
+	// A starting MariaDB deletes the temporary tables that it finds, so each has its own tmpdir.
 	options := []string{"--no-defaults", "--datadir=" + filepath.Join(dir, "data"), "--tmpdir=" + dir, "--skip-name-resolve"}
-	if os.Geteuid() == 0 {
+	if os.Geteuid() == 0 { // Another user could not reach a program in root's cache.
 		options = append(options, "--user=root")
 	}
-	only := []string{"--initialize-insecure"}
-	if f == MariaDB {
-		binary, only = "mariadb-install-db", []string{"--skip-test-db"}
-	} else {
+	if f == MySQL {
 		options = append(options, "--loose-mysqlx=OFF") // That protocol would listen on all interfaces.
 	}
-	cmd := exec.Command(binary, slices.Concat(options, only, []string{"--innodb-flush-log-at-trx-commit=0"})...)
-	if out, err := runReaped(cmd); err != nil {
-		return nil, fmt.Errorf("mysqlserver: installing %s: %w\n%s", f, err, out)
-	}
-	return options, nil
+	return options
 }
 
-// runReaped is like cmd.CombinedOutput, but the program ends if this process dies.
-func runReaped(cmd *exec.Cmd) ([]byte, error) {
-	pipe, err := cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
+// install creates the data directory, and the script for the first start.
+func (f Flavor) install(s *proc.Server) error {
+	if err := os.WriteFile(filepath.Join(s.Dir, setupFile), []byte(setup), 0o600); err != nil {
+		return err
 	}
-	cmd.Stderr = cmd.Stdout
-	if err := cmd.Start(); err != nil {
-		return nil, err
+	if f == MySQL {
+		return s.Run(f.Program(), append(f.options(s.Dir), "--initialize-insecure", NoSync)...)
 	}
-	done, err := proc.Reap(cmd.Process)
-	if err != nil {
-		return nil, errors.Join(err, cmd.Process.Kill(), cmd.Wait())
-	}
-	defer done()
-	out, err := io.ReadAll(pipe)
-	return out, errors.Join(err, cmd.Wait())
+	return s.Run(mariaDB("mariadb-install-db"), append(f.options(s.Dir), "--skip-test-db", NoSync)...)
 }

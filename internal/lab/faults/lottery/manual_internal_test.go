@@ -94,9 +94,7 @@ func openEveryStore(t *testing.T) map[string]guard.Store {
 }
 
 func mysqlOnNewServer(t *testing.T) guard.Store {
-	server, err := mysqlserver.Start(mysqlserver.MariaDB)
-	require.NoError(t, err)
-	t.Cleanup(server.Stop)
+	server := mysqlserver.Use(t, mysqlserver.MariaDB)
 	db, err := sql.Open("mysql", server.DSN())
 	require.NoError(t, err)
 	defer db.Close()

@@ -45,12 +45,7 @@ type mysqlServer struct {
 }
 
 func startMySQL(t *testing.T, on Ground) *mysqlServer {
-	s, err := mysqlserver.Start(flavors[on], "--performance-schema=OFF") // It restarts faster without.
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Stop)
-	return &mysqlServer{Server: s}
+	return &mysqlServer{Server: mysqlserver.Use(t, flavors[on], "--performance-schema=OFF")} // It restarts faster without.
 }
 
 // begin gives a play its own database, which no late request of an earlier play can reach.

@@ -33,7 +33,7 @@ func missing(on Ground) error {
 		_, err := postgres.Program("postgres")()
 		return err
 	case MySQL, MariaDB:
-		_, err := flavors[on].Binary()
+		_, err := flavors[on].Program()()
 		return err
 	case Etcd, Kubernetes:
 		_, err := etcdbin.Path()

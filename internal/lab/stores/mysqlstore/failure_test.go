@@ -63,9 +63,7 @@ func TestLeasesTokensAndSavedValuesSurviveACrash(t *testing.T) {
 // replicate starts a read-only replica of an empty d. Promoting it waits until it has caught up.
 func (d database) replicate(t *testing.T) (replica database, promote func()) {
 	t.Helper()
-	server, err := mysqlserver.Start(d.flavor, "--read-only")
-	require.NoError(t, err)
-	t.Cleanup(server.Stop)
+	server := mysqlserver.Use(t, d.flavor, "--read-only")
 	replica = d.createOn(t, server)
 	dialect := strings.NewReplacer()
 	if d.flavor == mysqlserver.MySQL {

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/mysqlstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // servers are shared, and end with the test binary. A test that crashes or reconfigures one, or
@@ -50,10 +51,7 @@ func onBoth(t *testing.T, test func(*testing.T, database)) {
 		t.Run(string(flavor), func(t *testing.T) {
 			t.Parallel()
 			server, err := start()
-			if errors.Is(err, mysqlserver.ErrMissing) && os.Getenv("CI") == "" {
-				t.Skip(err)
-			}
-			require.NoError(t, err)
+			proc.Check(t, err)
 			test(t, database{flavor: flavor, name: "d" + strings.ToLower(rand.Text())}.createOn(t, server))
 		})
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence/sqlfence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/pgstore"
-	"github.com/holdfast-go/holdfast/internal/testenv/mariadb"
+	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
 )
 
@@ -130,7 +130,7 @@ func TestLibrariesAreFencedOnPostgreSQL(t *testing.T) {
 
 func TestGORMIsFencedOnMariaDB(t *testing.T) {
 	t.Parallel()
-	db := openDB(t, "mysql", mariadb.Start(t))
+	db := openDB(t, "mysql", mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync).DSN())
 	for name, run := range gormModes(t, sqlfence.MySQL, gormmysql.New(gormmysql.Config{Conn: db})) {
 		t.Run(name, func(t *testing.T) { checkFencing(t, sqlfence.MySQL, db, run) })
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/fence/sqlfence"
-	"github.com/holdfast-go/holdfast/internal/testenv/mariadb"
+	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
 )
 
@@ -57,7 +57,9 @@ func TestRealDatabases(t *testing.T) {
 			t.Cleanup(pool.Close)
 			return stdlib.OpenDBFromPool(pool), nil
 		}, all},
-		{sqlfence.MySQL, func(t *testing.T) (*sql.DB, error) { return sql.Open("mysql", mariadb.Start(t)) }, all},
+		{sqlfence.MySQL, func(t *testing.T) (*sql.DB, error) {
+			return sql.Open("mysql", mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync).DSN())
+		}, all},
 		{sqlfence.SQLite, func(t *testing.T) (*sql.DB, error) {
 			return sql.Open("sqlite", "file:"+filepath.Join(t.TempDir(), "db")+"?_pragma=busy_timeout(1000)")
 		}, []sql.IsolationLevel{sql.LevelDefault}},

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence/sqlfence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
-	"github.com/holdfast-go/holdfast/internal/testenv/mariadb"
+	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
 )
@@ -46,7 +46,7 @@ func TestSumIsWhatWasCommittedThoughHoldersOutliveTheirLeases(t *testing.T) {
 		driver, dsn string
 	}{
 		{sqlfence.Postgres, "pgx", postgres.Start(t)},
-		{sqlfence.MySQL, "mysql", mariadb.Start(t)},
+		{sqlfence.MySQL, "mysql", mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync).DSN()},
 	} {
 		db, err := sql.Open(d.driver, d.dsn)
 		require.NoError(t, err)

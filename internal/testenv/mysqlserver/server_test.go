@@ -1,4 +1,4 @@
-package mariadb_test
+package mysqlserver_test
 
 import (
 	"database/sql"
@@ -8,12 +8,12 @@ import (
 	_ "github.com/go-sql-driver/mysql" // the driver "mysql"
 	"github.com/stretchr/testify/require"
 
-	"github.com/holdfast-go/holdfast/internal/testenv/mariadb"
+	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 )
 
 // Servers that share a temporary folder delete each other's tables, and then fail to start.
 func TestAServerHasItsOwnTemporaryFolder(t *testing.T) {
-	db, err := sql.Open("mysql", mariadb.Start(t))
+	db, err := sql.Open("mysql", mysqlserver.Use(t, mysqlserver.MariaDB).DSN())
 	require.NoError(t, err)
 	defer db.Close()
 	var temporary, socket string

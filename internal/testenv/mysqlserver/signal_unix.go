@@ -1,7 +1,0 @@
-//go:build unix
-
-package mysqlserver
-
-import "syscall"
-
-const freeze, thaw = syscall.SIGSTOP, syscall.SIGCONT
