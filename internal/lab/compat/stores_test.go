@@ -1,18 +1,14 @@
 package compat_test
 
 import (
-	"fmt"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
-	"github.com/holdfast-go/holdfast/internal/etcdbin"
+	"github.com/holdfast-go/holdfast/internal/testenv/etcd"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
-	"github.com/holdfast-go/holdfast/internal/testenv/server"
 )
 
 // store is a running server, as the replica's arguments name it.
@@ -40,17 +36,6 @@ func startPostgres(t *testing.T, schemas ...version) store {
 }
 
 func startEtcd(t *testing.T) store {
-	const peer = "unix://peer:0"
-	binary, err := etcdbin.Path()
-	require.NoError(t, err)
-	var url string
-	server.Start(t, "ready to serve client requests", func(port int) *exec.Cmd {
-		url = fmt.Sprint("http://127.0.0.1:", port)
-		// Without fsync, a busy disk cannot delay the server.
-		cmd := exec.Command(binary, "--unsafe-no-fsync", "--listen-client-urls", url, "--advertise-client-urls", url,
-			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "default="+peer)
-		cmd.Dir = server.Dir(t)
-		return cmd
-	})
-	return store{"etcd", url}
+	// Without fsync, a busy disk cannot delay the server.
+	return store{"etcd", etcd.URL(proc.Use(t, etcd.Spec("--unsafe-no-fsync")).Port)}
 }

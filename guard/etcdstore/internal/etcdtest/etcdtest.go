@@ -1,13 +1,10 @@
-// Package etcdtest gives tests a real etcd.
+// Package etcdtest gives tests clusters of a real etcd, and clients of them.
 package etcdtest
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -16,149 +13,84 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/holdfast-go/holdfast/internal/etcdbin"
+	"github.com/holdfast-go/holdfast/internal/testenv/etcd"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
-// patience is ample: a node is ready within a second or two on an idle machine.
+// patience is ample: a node answers within a second or two on an idle machine.
 const patience = time.Minute
-
-// keeper runs a node and does what it reads: START, after it has removed some files, or a signal. When
-// its input ends, because the test is over or was killed, it ends the node and removes the folder.
-const keeper = `
-while read -r word files; do
-	case $word in
-	START) rm -rf -- $files; "$@" & node=$! ;;
-	KILL) kill -s KILL $node; wait; node= ;;
-	*) kill -s "$word" $node ;;
-	esac
-	echo "keeper: $word"
-done
-[ -z "$node" ] || kill -s KILL $node
-wait
-rm -rf -- "$PWD"
-`
 
 // Node is one server.
 type Node struct {
 	URL string
 
 	t      testing.TB
-	i      int
-	log    string // a file
-	keeper io.WriteCloser
+	server *proc.Server
 }
 
-// Start runs a cluster of n nodes for the rest of the test. They listen on sockets in a folder of their
-// own. The flags are passed to each node, and override the defaults.
+// Start runs a cluster of n nodes for the rest of the test. Each serves clients on a socket in its
+// own folder. The flags are passed to each node, and override the defaults.
 func Start(t testing.TB, n int, flags ...string) []*Node {
 	t.Helper()
-	binary, err := etcdbin.Path()
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, err := os.MkdirTemp("", "etcd-") //nolint:usetesting // the path of a socket must be short, and a killed test would leave the folder
-	if err != nil {
-		t.Fatal(err)
-	}
-	var cluster []string
+	peers, cluster := make([]string, n), make([]string, n)
 	for i := range n {
-		cluster = append(cluster, fmt.Sprintf("node%d=unix://peer:%d", i, i))
+		port, err := proc.TakePort(false)
+		proc.Check(t, err)
+		t.Cleanup(func() { proc.GivePort(port) })
+		peers[i] = etcd.URL(port)
+		cluster[i] = fmt.Sprintf("node%d=%s", i, peers[i])
 	}
+	specs := make([]proc.Spec, n)
+	for i, peer := range peers {
+		specs[i] = etcd.Spec(append([]string{
+			"--name", fmt.Sprint("node", i), "--initial-cluster", strings.Join(cluster, ","),
+			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+			"--listen-client-urls", "unix://" + socket(i), "--advertise-client-urls", "unix://" + socket(i),
+		}, flags...)...)
+		specs[i].Stale = []string{socket(i)} // A node cannot listen on a socket that exists.
+	}
+	servers, err := proc.StartAll(specs...) // Each needs the others to become ready.
+	proc.Check(t, err)
 	nodes := make([]*Node, n)
-	for i := range nodes {
-		client, peer := fmt.Sprint("unix://client:", i), fmt.Sprint("unix://peer:", i)
-		nodes[i] = &Node{t: t, i: i, URL: fmt.Sprintf("unix://%s/client:%d", dir, i), log: filepath.Join(dir, fmt.Sprint("log", i))}
-		nodes[i].keep(dir, append([]string{binary, "--name", fmt.Sprint("node", i), "--data-dir", fmt.Sprint("data", i),
-			"--initial-cluster", strings.Join(cluster, ","), "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-			"--listen-client-urls", client, "--advertise-client-urls", client}, flags...)...)
-		nodes[i].tell("START")
-	}
-	for _, node := range nodes { // each needs the others
-		node.await(ready, 1)
+	for i, s := range servers {
+		t.Cleanup(s.Close)
+		nodes[i] = &Node{URL: "unix://" + filepath.Join(s.Dir, socket(i)), t: t, server: s}
 	}
 	return nodes
 }
 
-// keep starts the keeper, in dir.
-func (n *Node) keep(dir string, command ...string) {
-	n.t.Helper()
-	log, err := os.Create(n.log)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	defer log.Close()
-	cmd := exec.Command("/bin/sh", append([]string{"-c", keeper, "keeper"}, command...)...) //nolint:noctx // its input ends it
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
-	if n.keeper, err = cmd.StdinPipe(); err != nil {
-		n.t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		n.t.Fatal(err)
-	}
-	n.t.Cleanup(func() {
-		_ = n.keeper.Close()
-		_ = cmd.Wait()
-	})
-}
-
-const ready = "ready to serve client requests"
-
-// said counts how often the log has a text.
-func (n *Node) said(text string) int {
-	log, _ := os.ReadFile(n.log)
-	return bytes.Count(log, []byte(text))
-}
-
-func (n *Node) await(text string, times int) {
-	n.t.Helper()
-	for began := time.Now(); n.said(text) < times; time.Sleep(5 * time.Millisecond) {
-		if time.Since(began) > patience {
-			log, _ := os.ReadFile(n.log)
-			n.t.Fatalf("etcd does not say %q:\n%s", text, log)
-		}
-	}
-}
-
-// tell returns when the keeper has done it.
-func (n *Node) tell(word string, files ...string) {
-	n.t.Helper()
-	done := "keeper: " + word
-	before := n.said(done)
-	if _, err := fmt.Fprintln(n.keeper, word, strings.Join(files, " ")); err != nil {
-		n.t.Fatal(err)
-	}
-	n.await(done, before+1)
-}
+func socket(node int) string { return fmt.Sprint("client:", node) }
 
 // TLSAddress returns the host and port of a node that was told to listen on https://127.0.0.1:0.
 func (n *Node) TLSAddress() string {
-	const serving = "serving client traffic securely"
-	n.await(serving, 1)
-	log, _ := os.ReadFile(n.log)
-	return string(regexp.MustCompile(serving + `.*"address":"([^"]+)"`).FindSubmatch(log)[1])
+	n.t.Helper()
+	serving := regexp.MustCompile(`serving client traffic securely.*"address":"([^"]+)"`)
+	for began := time.Now(); time.Since(began) < patience; time.Sleep(5 * time.Millisecond) {
+		if found := serving.FindStringSubmatch(n.server.Log()); found != nil {
+			return found[1]
+		}
+	}
+	n.t.Fatalf("etcd does not serve TLS:\n%s", n.server.Log())
+	return ""
 }
 
 // Kill ends the node at once.
-func (n *Node) Kill() { n.tell("KILL") }
+func (n *Node) Kill() { n.server.Kill() }
 
 // Freeze stops it until Thaw.
-func (n *Node) Freeze() { n.tell("STOP") }
+func (n *Node) Freeze() { proc.Check(n.t, n.server.Freeze()) }
 
 // Thaw lets it go on.
-func (n *Node) Thaw() { n.tell("CONT") }
+func (n *Node) Thaw() { proc.Check(n.t, n.server.Thaw()) }
 
 // Restart kills the node and starts it again.
-func (n *Node) Restart() { n.restart() }
+func (n *Node) Restart() { proc.Check(n.t, n.server.Restart()) }
 
 // Wipe does the same, and removes its data in between.
-func (n *Node) Wipe() { n.restart(fmt.Sprint("data", n.i)) }
-
-func (n *Node) restart(without ...string) {
-	n.t.Helper()
+func (n *Node) Wipe() {
 	n.Kill()
-	before := n.said(ready)
-	n.tell("START", append(without, fmt.Sprint("client:", n.i))...) // it cannot listen on a socket that is there
-	n.await(ready, before+1)
+	proc.Check(n.t, os.RemoveAll(filepath.Join(n.server.Dir, etcd.DataDir)))
+	n.Restart()
 }
 
 // Leader returns the node that leads the cluster, and the others.
