@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/kubestore"
 	"github.com/holdfast-go/holdfast/internal/testenv/kubeserver"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 var sharedServer = sync.OnceValues(kubeserver.Start)
@@ -43,7 +44,7 @@ func (f transport) RoundTrip(r *http.Request) (*http.Response, error) { return f
 
 func newElection(t *testing.T, lease time.Duration) *election {
 	server, err := sharedServer()
-	require.NoError(t, err)
+	proc.Check(t, err)
 	namespace, err := server.NewNamespace()
 	require.NoError(t, err)
 	e := &election{T: t, lease: lease, namespace: namespace}

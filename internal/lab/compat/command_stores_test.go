@@ -104,15 +104,13 @@ var commandStores = map[string]func(*testing.T) (guard.Store, string){
 			mysqlserver.User, server.Addr(), mysqlserver.Database, fileWith(t, mysqlserver.Password))
 	},
 	"kubernetes": func(t *testing.T) (guard.Store, string) {
-		server, err := kubeserver.Start()
-		require.NoError(t, err)
-		t.Cleanup(server.Stop)
+		server := kubeserver.Use(t)
 		s, err := kubestore.New(server.Admin, server.URL, "default")
 		require.NoError(t, err)
 		t.Cleanup(func() { s.Close() })
 		runCase(t, fullCommand(t), fmt.Sprintf("holdfast ls --store kubernetes://:%s@%s/typo --cacert %s 2>&1 | grep -c 'typo. not found'",
-			server.Token, server.Addr, server.CAFile), []string{"1"}, 69)
-		return s, fmt.Sprintf("--store kubernetes://%s/default --cacert %s --password-file %s", server.Addr, server.CAFile, fileWith(t, server.Token))
+			server.Token, server.Addr(), server.CAFile), []string{"1"}, 69)
+		return s, fmt.Sprintf("--store kubernetes://%s/default --cacert %s --password-file %s", server.Addr(), server.CAFile, fileWith(t, server.Token))
 	},
 	"etcd": func(t *testing.T) (guard.Store, string) {
 		url := startEtcd(t).address

@@ -13,14 +13,7 @@ import (
 // apiServer serves all plays of a process, one after the other.
 type apiServer struct{ *kubeserver.Server }
 
-func startKubernetes(t *testing.T) apiServer {
-	s, err := kubeserver.Start()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Stop)
-	return apiServer{s}
-}
+func startKubernetes(t *testing.T) apiServer { return apiServer{kubeserver.Use(t)} }
 
 // begin gives a play its own namespace, which no late request of an earlier play can reach.
 func (s apiServer) begin(t *tb.T, _ *Play) ground {
@@ -40,7 +33,7 @@ type kubernetes struct {
 }
 
 func (k *kubernetes) open(int, Settings) (guard.Store, func(context.Context), error) {
-	store, err := kubestore.New(k.server.Client(k.server.Token), "https://"+k.link(k.server.Addr), k.namespace)
+	store, err := kubestore.New(k.server.Client(k.server.Token), "https://"+k.link(k.server.Addr()), k.namespace)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -107,9 +107,7 @@ func mysqlOnNewServer(t *testing.T) guard.Store {
 }
 
 func kubernetesOnNewServer(t *testing.T) guard.Store {
-	server, err := kubeserver.Start()
-	require.NoError(t, err)
-	t.Cleanup(server.Stop)
+	server := kubeserver.Use(t)
 	store, err := kubestore.New(server.Admin, server.URL, "default")
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = store.Close() })

@@ -2,10 +2,8 @@ package kubestore_test
 
 import (
 	"crypto/rand"
-	"errors"
 	"flag"
 	"net/http"
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -15,6 +13,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/kubestore"
 	"github.com/holdfast-go/holdfast/internal/testenv/kubeserver"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 const (
@@ -39,10 +38,7 @@ type cluster struct {
 
 func newCluster(t *testing.T) cluster {
 	server, err := sharedServer()
-	if errors.Is(err, kubeserver.ErrNotInstalled) && os.Getenv("CI") == "" {
-		t.Skip(err)
-	}
-	require.NoError(t, err)
+	proc.Check(t, err)
 	namespace, err := server.NewNamespace()
 	require.NoError(t, err)
 	return cluster{t, server, namespace}

@@ -136,7 +136,7 @@ func TestWrongSettingsEndACampaign(t *testing.T) {
 
 func TestPodReadsItsRotatedToken(t *testing.T) {
 	c, dir := newCluster(t), t.TempDir()
-	host, port, _ := net.SplitHostPort(c.Addr)
+	host, port, _ := net.SplitHostPort(c.Addr())
 	t.Setenv("KUBERNETES_SERVICE_HOST", host)
 	t.Setenv("KUBERNETES_SERVICE_PORT", port)
 	_, err := kubeclient.InPod(dir)
