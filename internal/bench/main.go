@@ -209,7 +209,7 @@ func (c *config) measure(plan []work.Workload, wait func() bool) (*work.Run, err
 		if err != nil {
 			return nil, err
 		}
-		defer s.Kill()
+		defer s.Close()
 		r.Servers = append(r.Servers, s)
 	}
 	for _, w := range plan {

@@ -1,13 +1,8 @@
-// Package server starts redis-servers on loopback, reads their counters, and
-// stops what it started.
+// Package server starts the benchmark's servers on their CPUs, and reads the counters of Redis.
 package server
 
 import (
 	"context"
-	"fmt"
-	"net"
-	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"time"
@@ -15,73 +10,52 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/holdfast-go/holdfast/internal/bench/place"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
-
-const startWithin = 10 * time.Second
 
 // Server is a redis-server process of ours, without persistence.
 type Server struct {
-	Addr    string
-	Started time.Time
+	*proc.Server
 
-	bin string
-	cmd *exec.Cmd
+	Started time.Time // of the latest process
+
 	ctl *redis.Client
 }
 
-// Start runs bin on a free port. The caller stops it.
+// Start runs bin. The caller closes it.
 func Start(bin string) (*Server, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, err
-	}
-	s := &Server{Addr: l.Addr().String(), bin: bin}
-	if err := l.Close(); err != nil {
-		return nil, err
-	}
-	return s, s.Restart()
+	s := &Server{}
+	var addr string
+	var err error
+	s.Server, err = proc.Start(proc.Spec{
+		Program: program(bin),
+		Args: func(dir string, port int) []string {
+			addr = proc.Loopback(port)
+			return []string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no", "--dir", dir,
+				"--maxclients", "9000", "--loglevel", "warning"}
+		},
+		Started: func(pid int) error {
+			s.Started = time.Now()
+			s.ctl = redis.NewClient(&redis.Options{Addr: addr, PoolSize: 2, ReadTimeout: 20 * time.Second})
+			return place.Server(pid)
+		},
+		Probe: func() error { return s.ctl.Ping(context.Background()).Err() },
+	})
+	return s, err
 }
 
-// Restart starts the server again, empty, after Kill.
-func (s *Server) Restart() error {
-	host, port, err := net.SplitHostPort(s.Addr)
-	if err != nil {
-		return err
-	}
-	s.cmd = exec.Command(s.bin, "--port", port, "--bind", host, "--save", "", "--appendonly", "no", "--dir", os.TempDir(),
-		"--maxclients", "9000", "--loglevel", "warning")
-	s.cmd.SysProcAttr = withParent()
-	s.Started = time.Now()
-	if err := s.cmd.Start(); err != nil {
-		return err
-	}
-	if err := place.Server(s.cmd.Process.Pid); err != nil {
-		_ = s.cmd.Process.Kill()
-		_ = s.cmd.Wait()
-		return fmt.Errorf("server: CPUs of %s: %w", s.bin, err)
-	}
-	s.ctl = redis.NewClient(&redis.Options{Addr: s.Addr, PoolSize: 2, ReadTimeout: 20 * time.Second})
-	for time.Since(s.Started) < startWithin {
-		if s.ctl.Ping(context.Background()).Err() == nil {
-			return nil
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	s.Kill()
-	return fmt.Errorf("server: %s on %s does not answer", s.bin, s.Addr)
-}
+func program(bin string) proc.Program { return proc.Find(bin, "run .ci/setup redis-server") }
 
-// Freeze stops the process without ending it; Thaw lets it go on.
-func (s *Server) Freeze() error { return s.cmd.Process.Signal(stopSignal) }
-
-// Thaw lets a frozen process go on.
-func (s *Server) Thaw() error { return s.cmd.Process.Signal(continueSignal) }
-
-// Kill ends the process at once.
+// Kill ends the process at once. Until Restart, [Read] does not wait for it.
 func (s *Server) Kill() {
 	_ = s.ctl.Close()
-	_ = s.cmd.Process.Kill()
-	_ = s.cmd.Wait()
+	s.Server.Kill()
+}
+
+// Close ends the server for good.
+func (s *Server) Close() {
+	s.Kill()
+	s.Server.Close()
 }
 
 // Flush empties the server, which keeps the scripts it knows.
@@ -102,14 +76,14 @@ func (s *Server) Left(name string) int {
 
 // Version is what bin says about itself, such as "7.0.15".
 func Version(bin string) (string, error) {
-	out, err := exec.Command(bin, "--version").Output()
+	out, err := program(bin).Output("--version")
 	if err != nil {
 		return "", err
 	}
-	for word := range strings.FieldsSeq(string(out)) {
+	for word := range strings.FieldsSeq(out) {
 		if v, ok := strings.CutPrefix(word, "v="); ok {
 			return v, nil
 		}
 	}
-	return strconv.Quote(string(out)), nil
+	return strconv.Quote(out), nil
 }

@@ -5,30 +5,21 @@ package server
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
 func TestAllThreadsOfAServerRunOnTheServersCPUs(t *testing.T) {
-	bin := os.Getenv("HOLDFAST_REDIS_SERVER")
-	if bin == "" {
-		bin = "redis-server"
-	}
-	if _, err := exec.LookPath(bin); err != nil {
-		if os.Getenv("CI") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
 	t.Setenv("HOLDFAST_BENCH_SERVER_CPUS", "0")
-	s, err := Start(bin)
+	s, err := Start(redistest.Binary(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.Kill()
-	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", s.cmd.Process.Pid))
+	defer s.Close()
+	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", s.Pid()))
 	if err != nil || len(threads) == 0 {
 		t.Fatal(threads, err)
 	}

@@ -12,32 +12,35 @@ import (
 	"github.com/holdfast-go/holdfast/internal/bench/contest"
 	"github.com/holdfast-go/holdfast/internal/bench/server"
 	"github.com/holdfast-go/holdfast/internal/bench/stats"
+	"github.com/holdfast-go/holdfast/internal/testenv/etcd"
+	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // W7 is locks in PostgreSQL: free ones, and one that all want. Without PostgreSQL it is
 // left out.
 func W7(r *Run, l Load) error {
 	pg, err := server.StartPostgres()
-	if errors.Is(err, server.ErrNoPostgres) {
+	if errors.Is(err, proc.ErrMissing) {
 		r.Log("w7 is left out: %v", err)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	defer pg.Stop()
-	r.postgres = pg.URL
+	defer pg.Close()
+	r.postgres = postgres.DSN(pg)
 	return r.elsewhere("w7", l)
 }
 
 // W8 is the same in etcd.
 func W8(r *Run, l Load) error {
-	etcd, err := server.StartEtcd()
+	node, err := server.StartEtcd()
 	if err != nil {
 		return err
 	}
-	defer etcd.Stop()
-	r.etcd = etcd.URL
+	defer node.Close()
+	r.etcd = etcd.URL(node.Port)
 	return r.elsewhere("w8", l)
 }
 

@@ -54,7 +54,7 @@ func W9(r *Run, l Load) error {
 
 func (r *Run) w9(shape Shape, l Load) error {
 	if shape.RTT > 0 {
-		link, err := server.NewProxy(r.Servers[0].Addr, shape.RTT)
+		link, err := server.NewProxy(r.Servers[0].Addr(), shape.RTT)
 		if err != nil {
 			return err
 		}

@@ -137,7 +137,7 @@ func (r *Run) env(s Shape) contest.Env {
 		env.TTL = s.TTL
 	}
 	for _, srv := range r.Servers {
-		env.Addrs = append(env.Addrs, srv.Addr)
+		env.Addrs = append(env.Addrs, srv.Addr())
 	}
 	if r.link != "" {
 		env.Addrs[0] = r.link

@@ -1,8 +1,0 @@
-package server
-
-import "os/exec"
-
-func asNobody(cmd *exec.Cmd, dir string) error {
-	cmd.Dir = dir
-	return nil
-}
