@@ -42,7 +42,9 @@ func Spec(settings ...string) proc.Spec {
 }
 
 // DSN returns the URL of a server's database for pgx and lib/pq.
-func DSN(s *proc.Server) string { return "postgres://postgres@" + s.Addr() + "/postgres?sslmode=disable" }
+func DSN(s *proc.Server) string {
+	return "postgres://postgres@" + s.Addr() + "/postgres?sslmode=disable"
+}
 
 // Start runs a server with [NoSync] for the rest of the test, and returns its [DSN].
 func Start(t testing.TB, settings ...string) (dsn string) {

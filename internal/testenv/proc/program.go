@@ -67,7 +67,9 @@ var warnOnce sync.Once
 func Check(t testing.TB, err error) {
 	t.Helper()
 	if errors.Is(err, ErrMissing) && os.Getenv("CI") == "" {
-		warnOnce.Do(func() { fmt.Fprintf(os.Stderr, "\n*** SKIPPING EVERY TEST THAT NEEDS A SERVER THAT IS MISSING: %v\n\n", err) })
+		warnOnce.Do(func() {
+			fmt.Fprintf(os.Stderr, "\n*** SKIPPING EVERY TEST THAT NEEDS A SERVER THAT IS MISSING: %v\n\n", err)
+		})
 		t.Skip(err)
 	}
 	if err != nil {
