@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/etcdstore"
 	"github.com/holdfast-go/holdfast/guard/etcdstore/internal/etcdtest"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -125,17 +125,10 @@ func TestErrorsNameTheirCause(t *testing.T) {
 // A proxy without a backend closes connections just as etcd does when only one side uses TLS.
 func TestClosedConnectionsAreAnOutageAndCauseNoStorm(t *testing.T) {
 	t.Parallel()
-	proxy := listen(t)
-	var connections atomic.Int32
-	go func() {
-		for conn, err := proxy.Accept(); err == nil; conn, err = proxy.Accept() {
-			connections.Add(1)
-			_ = conn.Close()
-		}
-	}()
+	proxy := link.Start(t, link.NoServer)
 	var all sync.WaitGroup
 	for _, scheme := range []string{"http://", "https://"} {
-		s := etcdstore.New(connect(t, scheme+proxy.Addr().String(), nil))
+		s := etcdstore.New(connect(t, scheme+proxy.Addr(), nil))
 		for range 25 {
 			all.Go(func() {
 				_, err := s.Acquire(t.Context(), request("x"))
@@ -145,5 +138,6 @@ func TestClosedConnectionsAreAnOutageAndCauseNoStorm(t *testing.T) {
 		}
 	}
 	all.Wait()
-	assert.Less(t, connections.Load(), int32(25))
+	connections, _ := proxy.Connections()
+	assert.Less(t, connections, 25)
 }

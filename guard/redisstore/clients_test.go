@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -105,26 +106,12 @@ func overTLS(t *testing.T, s *redistest.Server, n int) (rdb *redis.Client, hangU
 // A server that hangs up at once must not be stormed with new connections.
 func TestAServerThatHangsUpIsNotStormed(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = l.Close() })
-	var accepted atomic.Int32
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			accepted.Add(1)
-			_ = c.Close()
-		}
-	}()
-	rdb := redis.NewClient(&redis.Options{Addr: l.Addr().String()})
-	t.Cleanup(func() { _ = rdb.Close() })
-	_, err = newStore(t, rdb).Acquire(t.Context(), request("x"))
+	l := link.Start(t, link.NoServer)
+	_, err := newStore(t, redistest.ClientAt(t, l.Addr())).Acquire(t.Context(), request("x"))
 	require.ErrorIs(t, err, guard.ErrUnavailable)
-	assert.LessOrEqual(t, accepted.Load(), int32(5))
-	t.Logf("%d connections", accepted.Load())
+	accepted, _ := l.Connections()
+	assert.LessOrEqual(t, accepted, 5)
+	t.Logf("%d connections", accepted)
 }
 
 func TestTryAfterIdleConnectionsWereClosed(t *testing.T) {

@@ -5,10 +5,8 @@ import (
 	"crypto/tls"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 	"github.com/holdfast-go/holdfast/retry"
 )
@@ -57,24 +56,14 @@ func TestMisconfiguredClientsFailForGood(t *testing.T) {
 // A proxy without a server behind it hangs up, as a server does that expects TLS.
 func TestAProxyThatHangsUpIsAnOutageAndGetsFewConnections(t *testing.T) {
 	t.Parallel()
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer listener.Close()
-	var accepted atomic.Int64
-	go func() {
-		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
-			accepted.Add(1)
-			_ = conn.Close()
-		}
-	}()
-	rdb := redis.NewClient(&redis.Options{Addr: listener.Addr().String()})
-	defer rdb.Close()
-	s := newStore(t, rdb)
+	proxy := link.Start(t, link.NoServer)
+	s := newStore(t, redistest.ClientAt(t, proxy.Addr()))
 	const requests = 5
 	for range requests {
 		_, err := s.Acquire(t.Context(), request("x"))
 		require.ErrorIs(t, err, guard.ErrUnavailable)
 		require.False(t, retry.IsPermanent(err))
 	}
-	assert.LessOrEqual(t, accepted.Load(), int64(4*requests), "three attempts for each, and one probe for all")
+	accepted, _ := proxy.Connections()
+	assert.LessOrEqual(t, accepted, 4*requests, "three attempts for each, and one probe for all")
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -78,9 +79,9 @@ func eachOf200(f func(name string)) {
 	all.Wait()
 }
 
-func busyStore(t *testing.T, p *redistest.Proxy, opts ...redisstore.Option) *redisstore.Store {
+func busyStore(t *testing.T, p *link.Link, opts ...redisstore.Option) *redisstore.Store {
 	t.Helper()
-	s, err := redisstore.New(p.Client(t, redistest.Unhurried), opts...)
+	s, err := redisstore.New(redistest.ClientAt(t, p.Addr(), redistest.Unhurried), opts...)
 	require.NoError(t, err)
 	for range 10 {
 		eachOf200(func(name string) {
@@ -92,9 +93,9 @@ func busyStore(t *testing.T, p *redistest.Proxy, opts ...redisstore.Option) *red
 	return s
 }
 
-func assertExcluded(t *testing.T, busy guard.Store, p *redistest.Proxy) {
+func assertExcluded(t *testing.T, busy guard.Store, p *link.Link) {
 	t.Helper()
-	other := newStore(t, p.Client(t, redistest.Unhurried))
+	other := newStore(t, redistest.ClientAt(t, p.Addr(), redistest.Unhurried))
 	eachOf200(func(name string) {
 		_, err := other.Acquire(t.Context(), request(name))
 		assert.NoError(t, err)
@@ -111,7 +112,7 @@ func assertExcluded(t *testing.T, busy guard.Store, p *redistest.Proxy) {
 func TestProxyThatRoutesByPrefixKeepsExclusion(t *testing.T) {
 	t.Parallel()
 	rest, eu := backend(t), backend(t)
-	p := redistest.NewRawProxy(t, scriptProxy(t, func(tag string, args []any) (string, error) {
+	p := link.Start(t, scriptProxy(t, func(tag string, args []any) (string, error) {
 		if strings.HasPrefix(tag, "eu/") {
 			return eu.Do(context.Background(), args...).Text()
 		}
@@ -124,7 +125,7 @@ func TestProxyThatRoutesByPrefixKeepsExclusion(t *testing.T) {
 func TestProxyThatTakesOverTheAddressKeepsExclusion(t *testing.T) {
 	t.Parallel()
 	shards := []*redis.Client{backend(t), backend(t)}
-	p := redistest.NewRawProxy(t, shards[0].Options().Addr)
+	p := link.Start(t, shards[0].Options().Addr)
 	busy := busyStore(t, p)
 	p.Retarget(scriptProxy(t, func(tag string, args []any) (string, error) {
 		if tag == "" {
@@ -141,7 +142,7 @@ func TestProxyThatLosesTheAnswerToAReleaseLosesNoLock(t *testing.T) {
 	t.Parallel()
 	server, release := backend(t), sha(t, "release")
 	var countdown, failed atomic.Int32
-	p := redistest.NewRawProxy(t, scriptProxy(t, func(_ string, args []any) (string, error) {
+	p := link.Start(t, scriptProxy(t, func(_ string, args []any) (string, error) {
 		text, err := server.Do(context.Background(), args...).Text()
 		if args[0] == "evalsha" && args[1] == release && countdown.Add(-1) == 0 {
 			return "", fmt.Errorf("ERR upstream failure: %w", io.EOF)

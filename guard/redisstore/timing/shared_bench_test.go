@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -20,9 +21,9 @@ import (
 func BenchmarkShared(b *testing.B) {
 	for _, callers := range []int{1000, 10_000} {
 		b.Run(strconv.Itoa(callers), func(b *testing.B) {
-			link := redistest.NewRawProxy(b, redistest.Start(b).Addr())
-			link.Delay(time.Millisecond, time.Millisecond)
-			g := newGuard(b, link.Client(b), guard.Shared(), guard.Wait(time.Minute))
+			far := link.Start(b, redistest.Start(b).Addr())
+			far.Delay(time.Millisecond, time.Millisecond)
+			g := newGuard(b, redistest.ClientAt(b, far.Addr()), guard.Shared(), guard.Wait(time.Minute))
 			var ms []float64
 			for b.Loop() {
 				ms = append(ms, 1000*untilAllInside(b, g.Name(redistest.Unique(b)), callers).Seconds())

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/bench/contest"
-	"github.com/holdfast-go/holdfast/internal/bench/server"
 	"github.com/holdfast-go/holdfast/internal/bench/stats"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 )
 
 // hangs is how long after its time an acquire of a free lock is ended.
@@ -79,7 +79,7 @@ func (r *Run) w1(s session, dur time.Duration) (Metrics, error) {
 func (r *Run) onTheWire(c contest.Contestant, shape Shape) (Metrics, error) {
 	const pairs = 200
 	env := r.env(shape)
-	p, err := server.NewProxy(env.Addrs[0], 0)
+	p, err := link.Open(env.Addrs[0])
 	if err != nil {
 		return nil, err
 	}
@@ -100,5 +100,5 @@ func (r *Run) onTheWire(c contest.Contestant, shape Shape) (Metrics, error) {
 		}
 	}
 	w, o, i := p.Counts()
-	return Metrics{"round trips": (w - writes) / pairs, "B sent": (o - sent) / pairs, "B received": (i - received) / pairs}, nil
+	return Metrics{"round trips": float64(w-writes) / pairs, "B sent": float64(o-sent) / pairs, "B received": float64(i-received) / pairs}, nil
 }

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/holdfast-go/holdfast/internal/bench/server"
 	"github.com/holdfast-go/holdfast/internal/bench/stats"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 )
 
 // Uses of names by one goroutine. Another process is another client here.
@@ -54,12 +54,13 @@ func W9(r *Run, l Load) error {
 
 func (r *Run) w9(shape Shape, l Load) error {
 	if shape.RTT > 0 {
-		link, err := server.NewProxy(r.Servers[0].Addr(), shape.RTT)
+		far, err := link.Open(r.Servers[0].Addr())
 		if err != nil {
 			return err
 		}
-		defer link.Close()
-		r.link = link.Addr()
+		defer far.Close()
+		far.Delay(shape.RTT/2, shape.RTT/2)
+		r.link = far.Addr()
 		defer func() { r.link = "" }()
 	}
 	here, done, err := r.open("w9", shape)

@@ -4,9 +4,7 @@ package listtest
 import (
 	"context"
 	"fmt"
-	"io"
 	"iter"
-	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,6 +17,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/internal/runs"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 )
 
 // Jobs is the number of job records among [Values].
@@ -87,51 +86,33 @@ func Save(t testing.TB, store guard.Store, name, value string) {
 
 var owners atomic.Int64
 
-// Meter counts the bytes between clients and servers, in both directions.
-type Meter struct{ bytes atomic.Int64 }
-
-// Write counts p.
-func (m *Meter) Write(p []byte) (int, error) {
-	m.bytes.Add(int64(len(p)))
-	return len(p), nil
-}
+// Meter counts the bytes between clients and servers, in both directions. Only one goroutine may use it.
+type Meter struct{ links []*link.Link }
 
 // Proxy returns a host:port that leads through the meter to target, which is host:port or unix://path.
 func (m *Meter) Proxy(t testing.TB, target string) string {
 	t.Helper()
-	network := "tcp"
-	if path, ok := strings.CutPrefix(target, "unix://"); ok {
-		network, target = "unix", path
+	l := link.Start(t, target)
+	m.links = append(m.links, l)
+	return l.Addr()
+}
+
+func (m *Meter) bytes() (total int64) {
+	for _, l := range m.links {
+		_, sent, received := l.Counts()
+		total += sent + received
 	}
-	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = l.Close() })
-	forward := func(to, from net.Conn) {
-		_, _ = io.Copy(to, io.TeeReader(from, m))
-		_ = to.Close()
-	}
-	go func() {
-		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
-			server, err := new(net.Dialer).DialContext(t.Context(), network, target)
-			if err != nil {
-				_ = client.Close()
-				continue
-			}
-			go forward(server, client)
-			go forward(client, server)
-		}
-	}()
-	return l.Addr().String()
+	return total
 }
 
 // list returns the cost of one job.List of [Values].
 func (m *Meter) list(t testing.TB, store guard.Store) (bytes int64, took time.Duration) {
 	t.Helper()
-	before, began := m.bytes.Load(), time.Now()
+	before, began := m.bytes(), time.Now()
 	jobs, err := job.List(t.Context(), store)
 	require.NoError(t, err)
 	require.Len(t, jobs, Jobs)
-	return m.bytes.Load() - before, time.Since(began)
+	return m.bytes() - before, time.Since(began)
 }
 
 // Check fails unless a store with [Values] lists their jobs, and nothing else, in less than limit bytes.

@@ -15,8 +15,8 @@ const (
 // Goroutines fails t at its end if goroutines are left that were not there
 // when it was called, and prints their stacks. They have 2 s to settle. Called
 // first in a test, it looks last, after clients and servers are closed; the
-// returned function looks earlier. The goroutines of this package, of the
-// testing package and of os/signal do not count.
+// returned function looks earlier. The goroutines of this package, proc, link, the
+// testing package and os/signal do not count.
 //
 // It must not be used in a test that runs in parallel with others: theirs would count.
 func Goroutines(t testing.TB) (check func()) {
@@ -68,6 +68,7 @@ func ours(stack string) bool {
 	for _, mark := range []string{
 		"holdfast/internal/testenv/redistest.",
 		"holdfast/internal/testenv/proc.",
+		"holdfast/internal/testenv/link.",
 		"created by testing.",
 		"os/signal.loop",
 	} {

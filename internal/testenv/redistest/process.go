@@ -10,9 +10,6 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
-// startLimit is how long a proxy waits for its port to be free or closed.
-const startLimit = 20 * time.Second
-
 // setup is what a server is started with.
 type setup struct {
 	args  []string

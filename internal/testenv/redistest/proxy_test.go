@@ -314,22 +314,3 @@ func TestModesMayChangeUnderLoad(t *testing.T) {
 	l.proxy.Pass()
 	require.NoError(t, l.proxy.Client(t).Ping(t.Context()).Err())
 }
-
-// PostgreSQL begins with a zero byte, and waits for the answer.
-func TestARawProxyTakesAnyProtocol(t *testing.T) {
-	server, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer server.Close()
-	proxy := redistest.NewRawProxy(t, server.Addr().String())
-	conn := link{proxy: proxy}.dial(t)
-	behind, err := server.Accept()
-	require.NoError(t, err)
-	defer behind.Close()
-	for _, way := range [][2]net.Conn{{conn, behind}, {behind, conn}} {
-		write(t, way[0], "\x00\x01")
-		got := make([]byte, 2)
-		_, err := io.ReadFull(way[1], got)
-		require.NoError(t, err)
-		require.Equal(t, "\x00\x01", string(got))
-	}
-}

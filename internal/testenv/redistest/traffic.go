@@ -4,7 +4,25 @@ import (
 	"bufio"
 	"bytes"
 	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 )
+
+// conn pairs the requests and replies of one connection, and decides what becomes of them.
+type conn struct {
+	*link.Conn
+
+	proxy *Proxy
+	raw   atomic.Bool // not request and reply any more: bytes pass unread
+
+	mu      sync.Mutex
+	pending []*pending // requests in the order of their replies
+	resp3   bool
+	pubsub  bool // subscribed over RESP2, where messages look like replies
+	cut     bool // closed by a fault: requests are read and dropped
+}
 
 // pending is a request whose reply is still to come.
 type pending struct {
@@ -13,25 +31,27 @@ type pending struct {
 	fault   *Fault // nil: nothing happens to it
 }
 
-// readRequests passes requests on to the server.
-func (c *conn) readRequests() {
-	r := bufio.NewReaderSize(c.ends[toClient], 16<<10)
-	for {
-		if c.is(&c.raw) {
-			c.copyRaw(toServer, r)
-			return
+// step passes on one request, reply or message.
+func (c *conn) step(d link.Direction, r *bufio.Reader) error {
+	if c.raw.Load() {
+		return c.Forward(d, r)
+	}
+	if d == link.ToClient {
+		frame, err := readFrame(r)
+		if err == nil {
+			c.reply(frame)
 		}
-		raw, args, err := readCommand(r)
-		if err != nil {
-			c.ended(toServer, err)
-			return
-		}
-		if len(args) == 0 { // an empty line gets no reply
-			c.push(toServer, packet{bytes: raw})
-			continue
-		}
+		return err
+	}
+	raw, args, err := readCommand(r)
+	switch {
+	case err != nil:
+	case len(args) == 0: // an empty line gets no reply
+		c.Send(d, raw)
+	default:
 		c.request(raw, args)
 	}
+	return err
 }
 
 // request counts one request and lets it meet its fault, if there is one.
@@ -44,22 +64,22 @@ func (c *conn) request(raw []byte, args []string) {
 	name := strings.ToLower(args[0])
 	fault := c.proxy.meet(name, args)
 	if name == "psync" || name == "sync" {
-		c.raw = true
+		c.raw.Store(true)
 	}
 	c.pending = append(c.pending, &pending{name: name, replies: replies(name, args), fault: fault})
 	switch {
 	case fault == nil:
-		c.send(toServer, packet{bytes: raw})
+		c.Send(link.ToServer, raw)
 	case fault.effect == answer:
 		c.settle()
 	case fault.effect == cut:
 		c.cut = true
 		c.settle()
 	case fault.effect == holdRequest:
-		c.send(toServer, packet{bytes: raw, until: fault.ended})
+		c.Hold(link.ToServer, raw, fault.ended)
 		fault.happened()
 	default:
-		c.send(toServer, packet{bytes: raw})
+		c.Send(link.ToServer, raw)
 	}
 }
 
@@ -79,36 +99,19 @@ func subscribes(name string) bool {
 	return false
 }
 
-// readReplies passes replies on to the client.
-func (c *conn) readReplies() {
-	r := bufio.NewReaderSize(c.ends[toServer], 16<<10)
-	for {
-		if c.is(&c.raw) {
-			c.copyRaw(toClient, r)
-			return
-		}
-		frame, err := readFrame(r)
-		if err != nil {
-			c.ended(toClient, err)
-			return
-		}
-		c.reply(frame)
-	}
-}
-
 // reply passes one reply or message on.
 func (c *conn) reply(frame []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.raw:
-		c.send(toClient, packet{bytes: frame})
+	case c.raw.Load():
+		c.Send(link.ToClient, frame)
 		return
 	case !c.isReply(frame):
 		c.message(frame)
 		return
 	case len(c.pending) == 0: // such as "max number of clients reached"
-		c.send(toClient, packet{bytes: frame})
+		c.Send(link.ToClient, frame)
 		return
 	}
 	head := c.pending[0]
@@ -120,18 +123,18 @@ func (c *conn) reply(frame []byte) {
 	}
 	switch {
 	case head.fault == nil:
-		c.send(toClient, packet{bytes: frame})
+		c.Send(link.ToClient, frame)
 	case head.fault.effect == swallow:
-		c.mute = true
+		c.Mute()
 		head.fault.happened()
 	case head.fault.effect == swallowAndCut:
 		c.hangUp()
 		head.fault.happened()
 	case head.fault.effect == holdReply:
-		c.send(toClient, packet{bytes: frame, until: head.fault.ended})
+		c.Hold(link.ToClient, frame, head.fault.ended)
 		head.fault.happened()
 	default:
-		c.send(toClient, packet{bytes: frame})
+		c.Send(link.ToClient, frame)
 	}
 	c.settle()
 }
@@ -142,20 +145,18 @@ func (c *conn) message(frame []byte) {
 	if what := kind(frame); isMessage(what) {
 		fault = c.proxy.fault(what, elements(frame))
 	}
-	p := packet{bytes: frame}
 	switch {
 	case fault == nil:
-		c.send(toClient, p)
+		c.Send(link.ToClient, frame)
 		return
 	case fault.effect == swallow:
 	case fault.effect == holdReply:
-		p.until = fault.ended
-		c.send(toClient, p)
+		c.Hold(link.ToClient, frame, fault.ended)
 	case fault.effect == swallowAndCut:
 		c.hangUp()
 	default:
 		c.proxy.t.Errorf("redistest: this fault cannot happen to a message: %+v", fault.match)
-		c.send(toClient, p)
+		c.Send(link.ToClient, frame)
 	}
 	fault.happened()
 }
@@ -163,9 +164,7 @@ func (c *conn) message(frame []byte) {
 // hangUp ends the connection for the client, after what it was sent before.
 func (c *conn) hangUp() {
 	c.cut = true
-	c.send(toClient, packet{})
-	c.send(toServer, packet{})
-	c.mute = true
+	c.HangUp()
 }
 
 // isReply tells a reply from what the server sends unasked.
@@ -211,7 +210,7 @@ func (c *conn) settle() {
 		case fault == nil:
 			return
 		case fault.effect == answer:
-			c.send(toClient, packet{bytes: []byte(fault.text + "\r\n")})
+			c.Send(link.ToClient, []byte(fault.text+"\r\n"))
 			fault.happened()
 		case fault.effect == cut:
 			c.hangUp()

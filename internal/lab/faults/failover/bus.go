@@ -4,11 +4,12 @@ import (
 	"bufio"
 	"encoding/binary"
 	"fmt"
-	"io"
 	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 )
 
 // bus relays the connections between the nodes of a Cluster, so that one can be cut off both ways.
@@ -21,15 +22,10 @@ func relayBus(t testing.TB, nodes []*node) *bus {
 	b := new(bus)
 	var announced []string
 	for _, n := range nodes {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = l.Close() }) // Its connections end with the servers.
-		go b.accept(l, int64(n.Port()))
-		port := l.Addr().(*net.TCPAddr).Port
+		relay := link.StartWith(t, fmt.Sprint("127.0.0.1:", n.Port()+10000), b.protocol(int64(n.Port())))
+		_, port, _ := net.SplitHostPort(relay.Addr())
 		n.set("cluster-announce-bus-port", port)
-		announced = append(announced, fmt.Sprintf("%s@%d", n.Addr(), port))
+		announced = append(announced, fmt.Sprintf("%s@%s", n.Addr(), port))
 	}
 	for _, n := range nodes {
 		await(t, "relaying the bus", func() error {
@@ -45,46 +41,23 @@ func relayBus(t testing.TB, nodes []*node) *bus {
 	return b
 }
 
-func (b *bus) accept(l net.Listener, to int64) {
-	for {
-		conn, err := l.Accept()
-		if err != nil {
-			return
-		}
-		go b.relay(conn, to)
-	}
-}
-
-func (b *bus) relay(in net.Conn, to int64) {
-	defer in.Close()
-	// A message begins with a signature (4 bytes), its length (4), a version (2) and the sender's port (2).
-	r := bufio.NewReader(in)
-	header, err := r.Peek(12)
-	if err != nil {
-		return
-	}
-	from := int64(binary.BigEndian.Uint16(header[10:]))
-	if b.cut(from, to) {
-		return
-	}
-	out, err := net.Dial("tcp", fmt.Sprintf("127.0.0.1:%d", to+10000))
-	if err != nil {
-		return
-	}
-	go b.forward(in, out, from, to)
-	b.forward(out, r, from, to)
-}
-
-func (b *bus) forward(dst io.WriteCloser, src io.Reader, from, to int64) {
-	defer dst.Close()
-	buf := make([]byte, 4096)
-	for {
-		n, err := src.Read(buf)
-		if err != nil || b.cut(from, to) {
-			return
-		}
-		if _, err := dst.Write(buf[:n]); err != nil {
-			return
+// protocol ends a connection to a node as soon as it carries something from or to the isolated node.
+func (b *bus) protocol(to int64) link.Protocol {
+	return func(c *link.Conn) link.Step {
+		var from atomic.Int64
+		return func(d link.Direction, r *bufio.Reader) error {
+			if d == link.ToServer && from.Load() == 0 {
+				// A message begins with a signature (4 bytes), its length (4), a version (2) and the sender's port (2).
+				header, err := r.Peek(12)
+				if err != nil {
+					return err
+				}
+				from.Store(int64(binary.BigEndian.Uint16(header[10:])))
+			}
+			if _, err := r.Peek(1); err == nil && b.cut(from.Load(), to) {
+				c.HangUp()
+			}
+			return c.Forward(d, r)
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/tb"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
@@ -71,20 +72,20 @@ type database struct {
 	*postgresServer
 
 	tb    testing.TB
-	links []*redistest.Proxy // of each Guard
-	one   sync.Mutex         // the server has one trouble at a time
+	links []*link.Link // of each Guard
+	one   sync.Mutex   // the server has one trouble at a time
 
 	answers answers
 }
 
 func (d *database) open(i int, s Settings) (guard.Store, func(context.Context), error) {
-	link := redistest.NewRawProxy(d.tb, d.url.Host)
-	d.links = append(d.links, link)
-	driver, dsn := s.Session.at(link.Addr(), d.url.Path, fmt.Sprint("guard", i))
+	via := link.Start(d.tb, d.url.Host)
+	d.links = append(d.links, via)
+	driver, dsn := s.Session.at(via.Addr(), d.url.Path, fmt.Sprint("guard", i))
 	var opts []pgstore.Option
 	if s.Session.Listens {
 		own := Session{Few: s.Session.Few}
-		_, dsn := own.at(link.Addr(), d.url.Path, fmt.Sprint("guard", i))
+		_, dsn := own.at(via.Addr(), d.url.Path, fmt.Sprint("guard", i))
 		opts = append(opts, pgstore.Listen(listen(dsn)))
 	}
 	store, err := pgstore.Open(driver, dsn, opts...)

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -27,16 +27,16 @@ type remote struct {
 	daemon daemon
 	more   map[world.Fault]func(lasts time.Duration) error // faults that only this kind of server has
 
-	links   []*redistest.Proxy // of each Guard
-	one     sync.Mutex         // The server has one fault at a time.
+	links   []*link.Link // of each Guard
+	one     sync.Mutex   // The server has one fault at a time.
 	answers answers
 }
 
 // link returns the address at which the next Guard reaches the server.
 func (m *remote) link(server string) string {
-	link := redistest.NewRawProxy(m.tb, server)
-	m.links = append(m.links, link)
-	return link.Addr()
+	l := link.Start(m.tb, server)
+	m.links = append(m.links, l)
+	return l.Addr()
 }
 
 // opened connects a store, and returns the results of a ground's open method.
@@ -62,7 +62,10 @@ func (m *remote) happen(ctx context.Context, r *rand.Rand, f world.Fault, to int
 	did = fmt.Sprintf("for %v", lasts.Round(time.Millisecond))
 	switch {
 	case f == Dies:
-		return fmt.Sprint("guard ", to), m.sever(m.links[to])
+		// A link that was only blocked would open again at the end of another fault.
+		m.links[to].Retarget(link.NoServer)
+		m.links[to].Reset()
+		return fmt.Sprint("guard ", to), nil
 	case f != world.Freeze && f != Crash && m.more[f] == nil:
 		return fmt.Sprintf("guard %d %s", to, did), world.Disturb(r, m.links[to:to+1], f, lasts, ttl/8)
 	}
@@ -81,25 +84,4 @@ func (m *remote) happen(ctx context.Context, r *rand.Rand, f world.Fault, to int
 	}
 	time.Sleep(lasts)
 	return did, m.daemon.Thaw()
-}
-
-// sever makes a client look dead to the server. Its link then leads to a listener that hangs up,
-// because a link that was only blocked would open again at the end of another fault.
-func (m *remote) sever(link *redistest.Proxy) error {
-	end, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
-	m.tb.Cleanup(func() {
-		link.Refuse()
-		_ = end.Close()
-	})
-	go func() {
-		for conn, err := end.Accept(); err == nil; conn, err = end.Accept() {
-			_ = conn.Close()
-		}
-	}()
-	link.Retarget(end.Addr().String())
-	link.Reset()
-	return nil
 }

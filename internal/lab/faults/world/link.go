@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -27,11 +28,15 @@ func (w *World) Beside(side int, r *rand.Rand, fault Fault) (did string, happene
 	if fault == HalfOpen {
 		return did, swallow(links, lasts), nil
 	}
-	return did, true, Disturb(r, links, fault, lasts, w.TTL/8)
+	var plain []*link.Link
+	for _, l := range links {
+		plain = append(plain, l.Link)
+	}
+	return did, true, Disturb(r, plain, fault, lasts, w.TTL/8)
 }
 
 // Disturb lets fault happen to links, and ends it. An answer is late by up to twice late.
-func Disturb(r *rand.Rand, links []*redistest.Proxy, fault Fault, lasts, late time.Duration) error {
+func Disturb(r *rand.Rand, links []*link.Link, fault Fault, lasts, late time.Duration) error {
 	for _, l := range links {
 		switch fault {
 		case Latency:

@@ -15,8 +15,8 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/mysqlstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
-	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
 // holdAndSave takes "x" and saves a value. It returns a check that the server still has both.
@@ -147,8 +147,8 @@ func TestASlowHolderOutlastsManyWaitersWhoSeeNoOutage(t *testing.T) {
 	})
 }
 
-func (d database) proxy(t *testing.T) (p *redistest.Proxy, dsn string) {
+func (d database) proxy(t *testing.T) (p *link.Link, dsn string) {
 	t.Helper()
-	p = redistest.NewRawProxy(t, d.server.Addr())
+	p = link.Start(t, d.server.Addr())
 	return p, strings.Replace(d.dsn, d.server.Addr(), p.Addr(), 1)
 }

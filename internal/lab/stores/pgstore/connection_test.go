@@ -1,8 +1,7 @@
 package pgstore_test
 
 import (
-	"io"
-	"net"
+	"bufio"
 	"net/url"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/pgstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 )
 
 var drivers = []string{"pgx", "postgres"}
@@ -91,50 +91,21 @@ func TestClosedConnectionsAreNoError(t *testing.T) {
 	}
 }
 
-// cutter returns an address that leads to the server at addr. Once cut is set, the next answer does not
-// arrive, and its connection is closed.
-func cutter(t *testing.T, addr string, cut *atomic.Bool) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = l.Close() })
-	serve := func(client net.Conn) {
-		defer client.Close()
-		server, err := net.Dial("tcp", addr)
-		if err != nil {
-			return
-		}
-		defer server.Close()
-		go func() {
-			_, _ = io.Copy(server, client)
-			_ = server.Close()
-		}()
-		for buf := make([]byte, 16<<10); ; {
-			n, err := server.Read(buf)
-			if err != nil || cut.CompareAndSwap(true, false) {
-				return
-			}
-			_, _ = client.Write(buf[:n])
-		}
-	}
-	go func() {
-		for {
-			client, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go serve(client)
-		}
-	}()
-	return l.Addr().String()
-}
-
 // database/sql would send it again, and the second one would find no lease.
 func TestAReleaseWhoseAnswerIsLostLooksLikeNoLostLock(t *testing.T) {
 	dsn := start(t)
 	u, err := url.Parse(dsn)
 	require.NoError(t, err)
 	var cut atomic.Bool
-	dsn = strings.Replace(dsn, u.Host, cutter(t, u.Host, &cut), 1)
+	proxy := link.StartWith(t, u.Host, func(c *link.Conn) link.Step {
+		return func(d link.Direction, r *bufio.Reader) error {
+			if _, err := r.Peek(1); err == nil && d == link.ToClient && cut.Swap(false) {
+				c.HangUp() // The answer does not arrive.
+			}
+			return c.Forward(d, r)
+		}
+	})
+	dsn = strings.Replace(dsn, u.Host, proxy.Addr(), 1)
 	s := newStore(t, "postgres", dsn+"&binary_parameters=yes") // a single answer
 	l, err := s.Acquire(t.Context(), request("x"))
 	require.NoError(t, err)

@@ -13,17 +13,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
 // proxied returns a proxy before the server at dsn, and the URL that leads through it.
-func proxied(t *testing.T, dsn string) (*redistest.Proxy, string) {
+func proxied(t *testing.T, dsn string) (*link.Link, string) {
 	u, err := url.Parse(dsn)
 	require.NoError(t, err)
-	link := redistest.NewRawProxy(t, u.Host)
-	u.Host = link.Addr()
-	return link, u.String()
+	l := link.Start(t, u.Host)
+	u.Host = l.Addr()
+	return l, u.String()
 }
 
 func TestOnlyConfigurationErrorsArePermanent(t *testing.T) {

@@ -1,6 +1,6 @@
 //go:build unix
 
-package redistest
+package link
 
 import (
 	"net"
@@ -14,11 +14,11 @@ import (
 // A forked child has such a copy until it executes its program.
 func TestRefuseWaitsForCopiesOfTheListener(t *testing.T) {
 	t.Parallel()
-	p := NewProxy(t, Shared(t).Addr())
-	inherited, err := p.listener.(*net.TCPListener).File()
+	l := Start(t, NoServer)
+	inherited, err := l.listener.(*net.TCPListener).File()
 	require.NoError(t, err)
 	time.AfterFunc(50*time.Millisecond, func() { _ = inherited.Close() })
-	p.Refuse()
-	_, err = net.Dial("tcp", p.Addr())
+	l.Refuse()
+	_, err = net.Dial("tcp", l.Addr())
 	require.ErrorIs(t, err, syscall.ECONNREFUSED)
 }
