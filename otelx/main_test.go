@@ -20,8 +20,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func part(name string, args ...string) *exec.Cmd {
-	cmd := exec.Command(os.Args[0], args...)
+func part(name string) *exec.Cmd {
+	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), partVar+"="+name)
 	return cmd
 }

@@ -1,13 +1,10 @@
 package otelx_test
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
-	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -18,6 +15,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -35,8 +33,9 @@ func TestWaiterIsLinkedToTheHolderInAnotherProcess(t *testing.T) {
 		return g.Class("order").Name("42")
 	}
 
-	other := part("holder", server.Addr())
-	span, leave := startHolder(t, other)
+	other := proc.UseChild(t, proc.Command{Args: []string{server.Addr()}, Env: []string{partVar + "=holder"}, Stderr: os.Stderr})
+	span, err := other.Out.ReadString('\n')
+	require.NoError(t, err)
 
 	ran, err := guard.Try(t.Context(), name(guard.Observe(tel)), nothing)
 	require.NoError(t, err)
@@ -44,7 +43,7 @@ func TestWaiterIsLinkedToTheHolderInAnotherProcess(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- guard.Do(t.Context(), name(guard.Observe(tel, meeting(met))), nothing) }()
 	<-met
-	leave()
+	require.NoError(t, other.In.Close())
 	require.NoError(t, <-done)
 	require.NoError(t, other.Wait())
 
@@ -54,25 +53,9 @@ func TestWaiterIsLinkedToTheHolderInAnotherProcess(t *testing.T) {
 		assert.Equal(t, want, s.Name())
 		require.Len(t, s.Links(), 1)
 		link := s.Links()[0].SpanContext
-		assert.Equal(t, span, fmt.Sprint(link.TraceID(), " ", link.SpanID()))
+		assert.Equal(t, span, fmt.Sprintln(link.TraceID(), link.SpanID()))
 		assert.True(t, link.IsRemote())
 	}
-}
-
-// startHolder runs a process that holds the lock, and returns its lock span and
-// how to make it leave.
-func startHolder(t *testing.T, cmd *exec.Cmd) (span string, leave func()) {
-	t.Helper()
-	cmd.Stderr = os.Stderr
-	in, err := cmd.StdinPipe()
-	require.NoError(t, err)
-	out, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() { _ = in.Close() }) // ends it in any case
-	line, err := bufio.NewReader(out).ReadString('\n')
-	require.NoError(t, err)
-	return strings.TrimSpace(line), func() { require.NoError(t, in.Close()) }
 }
 
 // holder holds the lock until its input ends, and says under which span.

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 func noRepository(t *testing.T, err error) {
@@ -93,6 +95,9 @@ func TestAnInterruptedComparisonLeavesNothingBehind(t *testing.T) {
 // its end.
 func nothingLeft(t *testing.T) string {
 	t.Helper()
+	if _, err := proc.Dir(); err != nil { // This folder lasts as long as the test binary, so it belongs elsewhere.
+		t.Fatal(err)
+	}
 	temp := t.TempDir()
 	t.Setenv("TMPDIR", temp)
 	t.Cleanup(func() {

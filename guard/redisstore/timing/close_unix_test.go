@@ -3,12 +3,10 @@
 package timing_test
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"strings"
 	"sync"
@@ -21,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -97,37 +96,25 @@ type fact struct {
 
 // pod is a running TestPodProcess.
 type pod struct {
-	*exec.Cmd
-	over  chan struct{}
+	*proc.Child
 	mu    sync.Mutex
 	facts map[string][]fact
 }
 
 func startPod(t *testing.T, addr, how string) *pod {
 	t.Helper()
-	p := &pod{Cmd: exec.Command(os.Args[0], "-test.run=^TestPodProcess$"), over: make(chan struct{}), facts: map[string][]fact{}}
-	p.Env = append(os.Environ(), podEnv+"="+addr+" "+how)
-	p.Stderr = os.Stderr
-	out, err := p.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, p.Start())
+	p := &pod{Child: proc.Rerun(t, "TestPodProcess", podEnv+"="+addr+" "+how), facts: map[string][]fact{}}
 	go func() {
-		defer close(p.over)
-		for scan := bufio.NewScanner(out); scan.Scan(); {
+		for line := range p.Lines() {
 			var what string
 			f := fact{at: time.Now()}
-			if n, _ := fmt.Sscanf(scan.Text(), "pod %s %d %q", &what, &f.ms, &f.text); n == 3 {
+			if n, _ := fmt.Sscanf(line, "pod %s %d %q", &what, &f.ms, &f.text); n == 3 {
 				p.mu.Lock()
 				p.facts[what] = append(p.facts[what], f)
 				p.mu.Unlock()
 			}
 		}
 	}()
-	t.Cleanup(func() {
-		_ = p.Process.Kill() // it may have ended
-		<-p.over
-		_ = p.Wait()
-	})
 	return p
 }
 

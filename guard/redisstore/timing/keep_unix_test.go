@@ -3,11 +3,9 @@
 package timing_test
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"sync"
 	"testing"
 	"time"
@@ -18,6 +16,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -44,20 +43,10 @@ func TestKeeperProcess(t *testing.T) {
 func TestAKilledProcessBlocksAKeptNameFor5s(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	cmd := exec.Command(os.Args[0], "-test.run=^TestKeeperProcess$")
-	cmd.Env, cmd.Stderr = append(os.Environ(), keeperEnv+"="+s.Addr()), os.Stderr
-	out, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	scan := bufio.NewScanner(out)
-	for scan.Scan() {
-		if scan.Text() == "kept" {
-			break
-		}
-	}
-	require.NoError(t, cmd.Process.Kill())
+	keeper := proc.Rerun(t, "TestKeeperProcess", keeperEnv+"="+s.Addr())
+	require.NoError(t, keeper.Await("kept"))
 	killed := time.Now()
-	_ = cmd.Wait() // it was killed
+	keeper.Kill()
 	require.NoError(t, guard.Do(t.Context(), newGuard(t, s.Client(t)).Name("x"), nothing))
 	assert.Less(t, took(killed), 5100*time.Millisecond+slack)
 }

@@ -32,16 +32,12 @@ func Run(ctx context.Context, commit string, args []string) ([]report.Side, erro
 	if err != nil {
 		return nil, err
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
 	a, err := start(ctx, old, program, args)
 	if err != nil {
 		return nil, err
 	}
 	defer a.end()
-	b, err := start(ctx, now, self, args)
+	b, err := start(ctx, now, "", args)
 	if err != nil {
 		return nil, err
 	}

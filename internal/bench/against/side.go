@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 
 	"github.com/holdfast-go/holdfast/internal/bench/work"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // env names its commit to a program that Run starts.
@@ -48,28 +48,19 @@ type side struct {
 	message
 
 	commit string
-	cmd    *exec.Cmd
-	in     io.WriteCloser
+	child  *proc.Child
+	in     io.Writer
 	out    *gob.Decoder
 }
 
-// start returns when the program waits for its first turn.
+// start returns when the program, or else this one, waits for its first turn.
 func start(ctx context.Context, commit, program string, args []string) (*side, error) {
-	s := &side{commit: commit, cmd: exec.CommandContext(ctx, program, args...)}
-	s.cmd.Env = append(os.Environ(), env+"="+commit)
-	s.cmd.Stderr = os.Stderr
-	var err error
-	if s.in, err = s.cmd.StdinPipe(); err != nil {
-		return nil, err
-	}
-	out, err := s.cmd.StdoutPipe()
+	child, err := proc.Spawn(proc.Command{Path: program, Args: args, Env: []string{env + "=" + commit}, Stderr: os.Stderr})
 	if err != nil {
 		return nil, err
 	}
-	s.out = gob.NewDecoder(out)
-	if err := s.cmd.Start(); err != nil {
-		return nil, err
-	}
+	context.AfterFunc(ctx, child.Kill)
+	s := &side{commit: commit, child: child, in: child.In, out: gob.NewDecoder(child.Out)}
 	if err := s.hear(); err != nil {
 		s.end()
 		return nil, err
@@ -91,7 +82,4 @@ func (s *side) hear() error {
 }
 
 // end lets the program stop its servers and end.
-func (s *side) end() {
-	_ = s.in.Close()
-	_ = s.cmd.Wait()
-}
+func (s *side) end() { _ = s.child.Wait() }

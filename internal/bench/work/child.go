@@ -6,12 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/bench/contest"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // childEnv carries a job to a process of this very program.
@@ -85,42 +84,29 @@ func (j job) do(begin func() error) (report, error) {
 
 // child is the parent's side.
 type child struct {
-	cmd *exec.Cmd
-	in  io.WriteCloser
+	*proc.Child
+
 	out *gob.Decoder
 }
 
 // spawn starts a child and returns once it is ready.
 func spawn(j job, within time.Duration) (*child, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
 	text, err := json.Marshal(j)
 	if err != nil {
 		return nil, err
 	}
-	c := &child{cmd: exec.Command(self)}
-	c.cmd.Env = append(os.Environ(), childEnv+"="+string(text))
-	c.cmd.Stderr = os.Stderr
-	if c.in, err = c.cmd.StdinPipe(); err != nil {
-		return nil, err
-	}
-	out, err := c.cmd.StdoutPipe()
+	process, err := proc.Spawn(proc.Command{Env: []string{childEnv + "=" + string(text)}, Stderr: os.Stderr})
 	if err != nil {
 		return nil, err
 	}
-	if err := c.cmd.Start(); err != nil {
-		return nil, err
-	}
-	c.out = gob.NewDecoder(out)
+	c := &child{process, gob.NewDecoder(process.Out)}
 	var r report
 	err = c.hear(&r, within)
 	if err == nil && r.Err != "" {
 		err = errors.New(r.Err)
 	}
 	if err != nil {
-		c.end()
+		c.Kill()
 		return nil, fmt.Errorf("not ready: %w", err)
 	}
 	return c, nil
@@ -128,16 +114,16 @@ func spawn(j job, within time.Duration) (*child, error) {
 
 // hear reads what the child says next. A child that says nothing is ended.
 func (c *child) hear(what any, within time.Duration) error {
-	defer time.AfterFunc(within, func() { _ = c.cmd.Process.Kill() }).Stop()
+	defer time.AfterFunc(within, c.Kill).Stop()
 	return c.out.Decode(what)
 }
 
-func (c *child) begin() { _, _ = fmt.Fprintln(c.in, "go") }
+func (c *child) begin() { _, _ = fmt.Fprintln(c.In, "go") }
 
 // result is what the child reports.
 func (c *child) result(within time.Duration) (report, error) {
 	var out report
-	defer c.end()
+	defer c.Kill()
 	if err := c.hear(&out, within); err != nil {
 		return out, err
 	}
@@ -145,9 +131,4 @@ func (c *child) result(within time.Duration) (report, error) {
 		return out, fmt.Errorf("child: %s", out.Err)
 	}
 	return out, nil
-}
-
-func (c *child) end() {
-	_ = c.cmd.Process.Kill()
-	_ = c.cmd.Wait()
 }

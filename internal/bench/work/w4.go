@@ -46,7 +46,7 @@ func (r *Run) w4(c contest.Contestant, shape Shape, dur time.Duration) (Metrics,
 	if err := errors.Join(errs...); err != nil {
 		for _, ch := range children {
 			if ch != nil {
-				ch.end()
+				ch.Kill()
 			}
 		}
 		return nil, err

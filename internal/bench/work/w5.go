@@ -47,7 +47,7 @@ func (r *Run) w5(c contest.Contestant, shape Shape, dur time.Duration) (Metrics,
 	before := server.Read(srv)
 	ch.begin()
 	if err := stall(srv[0], shape.Stall, env.TTL/4); err != nil {
-		ch.end()
+		ch.Kill()
 		return nil, err
 	}
 	time.Sleep(dur - time.Since(before.At))

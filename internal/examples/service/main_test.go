@@ -5,7 +5,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"syscall"
 	"testing"
 
@@ -33,16 +32,8 @@ func TestSIGTERMLetsARequestAndARunFinishAndEndsTheTerm(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	require.NoError(t, listener.Close())
-	service := exec.Command(os.Args[0])
-	service.Env = append(os.Environ(), "REDIS_ADDR="+server.Addr(), "HTTP_ADDR="+listener.Addr().String())
-	service.Stderr = t.Output()
-	output, err := service.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, service.Start())
-	done, err := proc.Reap(service.Process)
-	require.NoError(t, err)
-	t.Cleanup(done)
-	lines, said := bufio.NewScanner(output), map[string]bool{}
+	service := proc.UseChild(t, proc.Command{Env: []string{"REDIS_ADDR=" + server.Addr(), "HTTP_ADDR=" + listener.Addr().String()}, Stderr: t.Output()})
+	lines, said := bufio.NewScanner(service.Out), map[string]bool{}
 	await := func(line string) {
 		for !said[line] {
 			require.True(t, lines.Scan(), "the service has ended before %q", line)

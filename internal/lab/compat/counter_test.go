@@ -5,7 +5,6 @@ package compat_test
 import (
 	"cmp"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -42,7 +41,7 @@ func (c *counter) step() *protocol.Event {
 
 func (c *counter) write(holder *protocol.Event) {
 	c.sent++
-	require.NoError(c.t, c.calls[holder.ID].stdin.Encode(protocol.Request{ID: holder.ID, Op: protocol.Leave}))
+	require.NoError(c.t, c.calls[holder.ID].Send(protocol.Request{ID: holder.ID, Op: protocol.Leave}))
 }
 
 // advance lets n more increments be confirmed, and returns the next holder before it writes.
@@ -90,13 +89,12 @@ func countUnderFaults(t *testing.T, s store) {
 		// The frozen holder sends its stale value after the others have moved on: first while one of
 		// them is about to write, then right after such a write.
 		frozen := c.advance(between)
-		process := c.calls[frozen.ID].process
-		require.NoError(t, process.Signal(syscall.SIGSTOP))
+		require.NoError(t, c.calls[frozen.ID].Freeze())
 		holder = c.advance(between)
 		if duringWrite {
 			c.write(holder)
 		}
-		require.NoError(t, process.Signal(syscall.SIGCONT))
+		require.NoError(t, c.calls[frozen.ID].Thaw())
 		assert.Zero(t, c.leave(*frozen).Count, "the write of a former holder was confirmed")
 		c.calls[frozen.ID].start(increment)
 		if !duringWrite {

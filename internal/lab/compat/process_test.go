@@ -1,9 +1,6 @@
 package compat_test
 
 import (
-	"encoding/json"
-	"os"
-	"os/exec"
 	"slices"
 	"sync"
 	"testing"
@@ -12,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // timeout only ends a test that hangs. It is shorter than the replicas' TTL, so the expiry of a
@@ -30,11 +28,11 @@ type pair struct {
 }
 
 type replica struct {
-	pair    *pair
-	label   string
-	stdin   *json.Encoder
-	kill    func()
-	process *os.Process
+	*proc.Child
+
+	pair  *pair
+	label string
+	kill  func() // It returns when all events of the replica are in pair.events.
 }
 
 func newPair(t *testing.T) *pair {
@@ -51,30 +49,18 @@ func startPair(t *testing.T, s store, a, b version) *pair {
 
 func (p *pair) startReplica(s store, v version) *replica {
 	t := p.t
-	cmd := exec.Command(v.replicaBinary(t), s.kind, s.address, string(v))
-	cmd.Stderr = t.Output()
-	stdin, err := cmd.StdinPipe()
-	require.NoError(t, err)
-	stdout, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
+	child := proc.UseChild(t, proc.Command{Path: v.replicaBinary(t), Args: []string{s.kind, s.address, string(v)}, Stderr: t.Output()})
 	var reader sync.WaitGroup
 	reader.Go(func() {
-		for out := json.NewDecoder(stdout); ; {
+		for {
 			var e protocol.Event
-			if out.Decode(&e) != nil {
+			if child.Receive(&e) != nil {
 				return
 			}
 			p.events <- e
 		}
 	})
-	kill := sync.OnceFunc(func() {
-		cmd.Process.Kill()
-		reader.Wait()
-		cmd.Wait()
-	})
-	t.Cleanup(kill)
-	return &replica{pair: p, label: string(v), stdin: json.NewEncoder(stdin), kill: kill, process: cmd.Process}
+	return &replica{Child: child, pair: p, label: string(v), kill: func() { child.Kill(); reader.Wait() }}
 }
 
 // next returns the next event of one of the calls, or of any call if none is given. An error of
@@ -101,7 +87,7 @@ func (p *pair) next(ids ...int) protocol.Event {
 // leave ends the work that has begun with e, and returns the result of its call.
 func (p *pair) leave(e protocol.Event) protocol.Event {
 	p.t.Helper()
-	require.NoError(p.t, p.calls[e.ID].stdin.Encode(protocol.Request{ID: e.ID, Op: protocol.Leave}))
+	require.NoError(p.t, p.calls[e.ID].Send(protocol.Request{ID: e.ID, Op: protocol.Leave}))
 	return p.next(e.ID)
 }
 
@@ -113,7 +99,7 @@ func (r *replica) start(req protocol.Request) int {
 		req.Name = p.name
 	}
 	req.ID, p.calls = len(p.calls), append(p.calls, r)
-	require.NoError(p.t, r.stdin.Encode(req))
+	require.NoError(p.t, r.Send(req))
 	return req.ID
 }
 

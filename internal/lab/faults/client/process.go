@@ -1,16 +1,12 @@
 package client
 
 import (
-	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/testenv/proc"
@@ -23,11 +19,8 @@ const startLimit = 30 * time.Second
 type Process struct {
 	Job Job
 
-	cmd    *exec.Cmd
-	in     io.WriteCloser
-	read   chan struct{} // closed once all of its output was read
-	killed sync.Once
-	gone   func() // for whoever would end it if we did not
+	child *proc.Child
+	read  chan struct{} // closed once all of its output was read
 
 	mu      sync.Mutex
 	events  []Event
@@ -36,35 +29,16 @@ type Process struct {
 
 // Start runs program, or this very program if it is empty, as a client.
 func Start(program string, j Job) (*Process, error) {
-	if program == "" {
-		self, err := os.Executable()
-		if err != nil {
-			return nil, err
-		}
-		program = self
-	}
 	text, err := json.Marshal(j)
 	if err != nil {
 		return nil, err
 	}
-	p := &Process{Job: j, cmd: exec.Command(program), read: make(chan struct{}), changed: make(chan struct{})}
-	p.cmd.Env = append(os.Environ(), jobEnv+"="+string(text))
-	p.cmd.Stderr = os.Stderr
-	if p.in, err = p.cmd.StdinPipe(); err != nil {
-		return nil, err
-	}
-	out, err := p.cmd.StdoutPipe()
+	child, err := proc.Spawn(proc.Command{Path: program, Env: []string{jobEnv + "=" + string(text)}, Stderr: os.Stderr})
 	if err != nil {
 		return nil, err
 	}
-	if err := p.cmd.Start(); err != nil {
-		return nil, err
-	}
-	if p.gone, err = proc.Reap(p.cmd.Process); err != nil {
-		_ = p.cmd.Process.Kill()
-		return nil, err
-	}
-	go p.listen(out)
+	p := &Process{Job: j, child: child, read: make(chan struct{}), changed: make(chan struct{})}
+	go p.listen()
 	if _, ok := p.Await(startLimit, func(e Event) bool { return e.Kind == Ready }); !ok {
 		p.Kill()
 		return nil, errors.New("client: it did not start")
@@ -72,13 +46,12 @@ func Start(program string, j Job) (*Process, error) {
 	return p, nil
 }
 
-func (p *Process) listen(out io.Reader) {
+func (p *Process) listen() {
 	defer close(p.read)
-	lines := bufio.NewScanner(out)
-	for lines.Scan() {
+	for line := range p.child.Lines() {
 		var e Event
-		if json.Unmarshal(lines.Bytes(), &e) != nil {
-			continue // the last line of a killed client
+		if json.Unmarshal([]byte(line), &e) != nil {
+			continue
 		}
 		p.mu.Lock()
 		p.events = append(p.events, e)
@@ -89,13 +62,7 @@ func (p *Process) listen(out io.Reader) {
 }
 
 // Tell gives the client an order. One that was killed does not hear it.
-func (p *Process) Tell(o Order) {
-	line, err := json.Marshal(o)
-	if err != nil {
-		panic(err)
-	}
-	_, _ = p.in.Write(append(line, '\n'))
-}
+func (p *Process) Tell(o Order) { _ = p.child.Send(o) }
 
 // Await returns the first event, past or to come, that fits.
 func (p *Process) Await(within time.Duration, fits func(Event) bool) (Event, bool) {
@@ -162,30 +129,25 @@ func (p *Process) Holding() bool {
 }
 
 // Freeze stops the client in its tracks.
-func (p *Process) Freeze() error { return p.cmd.Process.Signal(syscall.SIGSTOP) }
+func (p *Process) Freeze() error { return p.child.Freeze() }
 
 // Thaw lets it go on.
-func (p *Process) Thaw() error { return p.cmd.Process.Signal(syscall.SIGCONT) }
+func (p *Process) Thaw() error { return p.child.Thaw() }
 
 // Kill ends the client at once, and returns when all it said is known.
 func (p *Process) Kill() {
-	p.killed.Do(func() {
-		_ = p.cmd.Process.Kill()
-		<-p.read
-		_ = p.cmd.Wait()
-		p.gone()
-	})
+	p.child.Kill()
+	<-p.read
 }
 
 // End lets the client release what it has, and kills it if it takes too long.
 func (p *Process) End() error {
-	_ = p.in.Close()
+	defer p.Kill()
+	_ = p.child.In.Close()
 	select {
 	case <-p.read:
+		return nil
 	case <-time.After(startLimit):
-		p.Kill()
 		return fmt.Errorf("client %d: it did not end", p.Job.Number)
 	}
-	p.Kill()
-	return nil
 }

@@ -1,16 +1,14 @@
 package lottery
 
 import (
-	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // playLimit is how long a play may take in real time.
@@ -28,58 +26,37 @@ func (o Order) limit() time.Duration {
 }
 
 // player is a process that plays.
-type player struct {
-	cmd  *exec.Cmd
-	in   *json.Encoder
-	out  *json.Decoder
-	said *strings.Builder
-	quit func()
-}
+type player struct{ *proc.Child }
 
 func start(o Order) (*player, error) {
-	self, err := os.Executable()
+	// With one processor, what goes on at the same time is mostly the same again.
+	child, err := proc.Spawn(proc.Command{Path: o.program, Env: []string{childEnv + "=" + string(o.On), "GOMAXPROCS=1"}})
 	if err != nil {
 		return nil, err
 	}
-	p := &player{cmd: exec.Command(cmp.Or(o.program, self)), said: &strings.Builder{}}
-	p.cmd.Env = append(os.Environ(), childEnv+"="+string(o.On), "GOMAXPROCS=1") // what goes on at the same time is then mostly the same again
-	p.cmd.Stderr = p.said
-	in, err := p.cmd.StdinPipe()
-	if err != nil {
-		return nil, err
+	if err := child.Receive(&Report{}); err != nil {
+		_ = child.In.Close()
+		reason, _ := io.ReadAll(child.Out) // A test prints its failure there.
+		return nil, fmt.Errorf("no play is possible in %s: %w\n%s%s", o.On, err, reason, child.Stderr())
 	}
-	out, err := p.cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	p.in, p.out, p.quit = json.NewEncoder(in), json.NewDecoder(out), func() { _ = in.Close(); _ = p.cmd.Wait() }
-	if err := p.cmd.Start(); err != nil {
-		return nil, err
-	}
-	if err := p.out.Decode(&Report{}); err != nil {
-		_ = in.Close()
-		reason, _ := io.ReadAll(io.MultiReader(p.out.Buffered(), out)) // A test prints its failure there.
-		p.quit()
-		return nil, fmt.Errorf("no play is possible in %s: %s%s", o.On, reason, p.said)
-	}
-	return p, nil
+	return &player{child}, nil
 }
 
 // play returns how o went; over says that the process has ended with it.
 func (p *player) play(o Order) (r Report, over bool) {
 	allowed := o.limit()
-	limit := time.AfterFunc(allowed, func() { _ = p.cmd.Process.Signal(syscall.SIGQUIT) }) // It prints its goroutines and exits.
-	err := p.in.Encode(o)
+	limit := time.AfterFunc(allowed, func() { _ = p.Process.Signal(syscall.SIGQUIT) }) // It prints its goroutines and exits.
+	err := p.Send(o)
 	if err == nil {
-		err = p.out.Decode(&r)
+		err = p.Receive(&r)
 	}
 	if err == nil {
 		limit.Stop()
 		return r, false
 	}
-	p.quit()
+	_ = p.Wait()
 	r = Report{Order: o}
-	said := p.said.String()
+	said := p.Stderr()
 	_, panicked, _ := strings.Cut(said, "panic: ")
 	reason, _, _ := strings.Cut(panicked, "\n\n")
 	f := Finding{"a panic ends the process", reason}
@@ -135,7 +112,7 @@ func Run(orders []Order, side int, tell func(Report)) error {
 				mu.Unlock()
 			}
 			if p != nil {
-				p.quit()
+				_ = p.Wait()
 			}
 		})
 	}
