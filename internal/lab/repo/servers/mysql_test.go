@@ -1,4 +1,4 @@
-package mysqlserver_test
+package servers_test
 
 import (
 	"database/sql"

@@ -1,4 +1,5 @@
-package postgres_test
+// Package servers_test tests the parts of testenv that need more than make test installs.
+package servers_test
 
 import (
 	"database/sql"

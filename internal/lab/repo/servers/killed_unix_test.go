@@ -1,6 +1,6 @@
 //go:build unix
 
-package proc_test
+package servers_test
 
 import (
 	"bufio"
