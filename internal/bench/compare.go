@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/bench/against"
 	"github.com/holdfast-go/holdfast/internal/bench/report"
 	"github.com/holdfast-go/holdfast/internal/bench/work"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 // compare starts a program for each commit, with the same arguments. So these come
@@ -19,6 +20,11 @@ import (
 func (c *config) compare(stdout io.Writer) error {
 	if commit := against.Commit(); commit != "" {
 		log.SetPrefix(commit + " ")
+		dir, err := proc.Dir()
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir) // The reaper would remove it only a moment after the comparison has ended.
 		return against.Answer(os.Stdin, stdout, func(wait func() bool) ([]work.Result, error) {
 			plan, err := c.plan()
 			if err != nil {
