@@ -78,6 +78,19 @@ func (e *panicError) ErrorType() string    { return "unavailable" }
 // Permanent makes the call fail at once.
 func (e *panicError) Permanent() bool { return true }
 
+// Panicked is for fromPanic.
+func (*panicError) Panicked() {}
+
+// fromPanic reports whether a request ended in a panic, which was recovered here or by package
+// storekit inside a store. Its error is permanent, but its outcome is unknown.
+func fromPanic(err error) bool {
+	_, is := errors.AsType[interface {
+		error
+		Panicked()
+	}](err)
+	return is
+}
+
 // contain calls what the user gave us, whose panic must not keep a lease from being
 // released, nor end the process.
 func contain(what string, f func()) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const (
@@ -78,9 +79,7 @@ type prober struct {
 func (p *prober) acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
 	r.Name, r.Owner, r.TTL, r.Label = p.name, rand.Text()[:22], p.ttl, "check"
 	l, err := p.store.Acquire(ctx, r)
-	var request interface{ Refused() bool }
-	if held := errors.Is(err, guard.ErrHeld); held && !r.Queue && len(p.open) > 0 ||
-		!held && errors.As(err, &request) && request.Refused() {
+	if held := errors.Is(err, guard.ErrHeld); held && !r.Queue && len(p.open) > 0 || !held && storekit.IsNeverSent(err) {
 		return l, err // There is nothing to abandon.
 	}
 	if err != nil {
@@ -114,7 +113,7 @@ func (p *prober) clean(ctx context.Context, name string) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanFor)
 		defer cancel()
 		for _, l := range p.open {
-			_ = p.store.Release(ctx, l) // It expires anyway.
+			_ = storekit.Call("panic", func() error { return p.store.Release(ctx, l) }) // It expires anyway.
 		}
 	}()
 	select {
