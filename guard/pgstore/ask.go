@@ -6,10 +6,9 @@ import (
 	"database/sql/driver"
 	"fmt"
 	"time"
-)
 
-// answerIn is how long a statement may take if the caller sets no limit.
-const answerIn = 10 * time.Second
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+)
 
 // ask sends a statement that returns one row. After an error answer must not be read: the statement
 // may still be on its way.
@@ -17,9 +16,9 @@ func (s *Store) ask(ctx context.Context, query string, args []any, answer ...any
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, answerIn, errSilent)
+	ctx, cancel := context.WithTimeoutCause(ctx, storekit.CallLimit, errSilent)
 	defer cancel()
-	return s.explain(ctx, await(ctx, func() error {
+	return s.explain(ctx, storekit.Await(ctx, func() error {
 		ctx, stop := linger(ctx)
 		defer stop()
 		return s.query(ctx, query, args, [][]any{answer})
@@ -45,7 +44,7 @@ func (s *Store) query(ctx context.Context, query string, args []any, answers [][
 			giveUp(errDead)
 		}
 	})
-	return await(ctx, func() error {
+	return storekit.Await(ctx, func() error {
 		err := s.send(ctx, db, query, args, answers)
 		if ctx.Err() == nil { // else nobody waited long enough to know
 			doubt.Stop()
@@ -72,7 +71,7 @@ func (s *Store) send(ctx context.Context, db *sql.DB, query string, args []any, 
 		return err
 	}
 	_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // closes it
-	if wasIdle {
+	if wasIdle && !storekit.IsPanic(err) {
 		return fmt.Errorf("%w: %w", errStale, err)
 	}
 	s.pool.backOff()

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const (
@@ -18,7 +19,7 @@ const (
 )
 
 var (
-	errSilent = errors.New("no answer within 10s (" + poolAdvice + ")")
+	errSilent = fmt.Errorf("%w (%s)", storekit.ErrSilent, poolAdvice)
 	errStale  = errors.New("the connection is of no use any more")
 )
 
@@ -119,7 +120,7 @@ func (s *Store) explain(ctx context.Context, err error) error {
 	case slices.Contains(missing, code):
 		return fmt.Errorf("%w: %s: %w", guard.ErrUnsupported, schemaAdvice, err)
 	case strings.Contains(err.Error(), "unsupported startup parameter: search_path"):
-		return &refusedError{fmt.Errorf("behind PgBouncer use pgstore.InSchema or ALTER ROLE ... SET search_path: %w", err)}
+		return storekit.Permanent(fmt.Errorf("behind PgBouncer use pgstore.InSchema or ALTER ROLE ... SET search_path: %w", err))
 	case strings.Contains(err.Error(), "bouncer config error"):
 		return s.setupError(fmt.Errorf("PgBouncer has no such database, or no user for it: %w", err))
 	case strings.Contains(err.Error(), "query_wait_timeout"):
@@ -127,7 +128,7 @@ func (s *Store) explain(ctx context.Context, err error) error {
 	case unprepared(err):
 		return fmt.Errorf("%w: behind PgBouncer pgx needs default_query_exec_mode=exec, and lib/pq binary_parameters=yes: %w", guard.ErrUnavailable, err)
 	case slices.Contains(lasting, code) && !notReady(err):
-		return &refusedError{err}
+		return storekit.Permanent(err)
 	case unsent != nil && misconfigured(unsent):
 		return s.setupError(err)
 	case ctx.Err() != nil:
@@ -142,26 +143,8 @@ func (s *Store) setupError(err error) error {
 	if s.pool.served.Load() > 0 && !strings.Contains(err.Error(), "authentication failed") {
 		return fmt.Errorf("%w: %w", guard.ErrUnavailable, err)
 	}
-	return &refusedError{err}
+	return storekit.Permanent(err)
 }
 
 // SilenceAdvice returns what package guard adds to a [guard.LostError] if a renewal got no answer.
 func (*Store) SilenceAdvice() string { return poolAdvice }
-
-// refusedError is a [guard.ErrUnavailable] that lasts until somebody acts.
-type refusedError struct{ error }
-
-func (refusedError) Is(target error) bool { return target == guard.ErrUnavailable }
-func (e refusedError) Unwrap() error      { return e.error }
-
-// Permanent tells package guard that asking again is of no use.
-func (refusedError) Permanent() bool { return true }
-
-// mendable takes that from the error of a release: the server may accept the password, or give the
-// right, a moment later.
-func mendable(err error) error {
-	if refusal, ok := errors.AsType[*refusedError](err); ok {
-		return fmt.Errorf("%w: %w", guard.ErrUnavailable, refusal.error)
-	}
-	return err
-}

@@ -3,6 +3,8 @@ package pgstore
 import (
 	"context"
 	"time"
+
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // Option changes how [Open] makes a Store.
@@ -32,15 +34,16 @@ type Option func(*Store)
 //	}
 //
 // The Store calls listen when somebody waits for the first time, and again a second after it has
-// returned, until Close. A notification that is lost costs up to 100 ms. PgBouncer in transaction
-// mode passes none on: connect to the server itself.
+// returned or panicked, until Close. A notification that is lost costs up to 100 ms. PgBouncer in
+// transaction mode passes none on: connect to the server itself.
 func Listen(listen func(ctx context.Context, heard func(payload string)) error) Option {
 	return func(s *Store) { s.listen = listen }
 }
 
 func (s *Store) keepListening() {
 	for s.pool.open.Err() == nil {
-		_ = s.listen(s.pool.open, s.waiters.hear) // those who wait do without it
+		// If it fails, the waiters poll.
+		_ = storekit.Call("panic", func() error { return s.listen(s.pool.open, s.waiters.hear) })
 		select {
 		case <-time.After(time.Second):
 		case <-s.pool.open.Done():

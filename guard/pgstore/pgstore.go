@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const maxLabel = 128
@@ -20,9 +21,10 @@ type Store struct {
 	pool    *pool
 	address string
 	schema  string      // see InSchema
-	late    sync.Map    // owners of which a request may still be on its way
 	ownTx   atomic.Bool // READ COMMITTED is not the default here
 	waiters waiters
+
+	late storekit.Expiring[struct{}] // owners of which a request may still be on its way
 
 	exclusive, shared verbs
 	save              *verb
@@ -86,7 +88,7 @@ func (s *Store) Close() error { return s.pool.close() }
 // Acquire implements [guard.Store]. With r.Places it returns [guard.ErrUnsupported] until this release's
 // [Schema] has been run. r.Grace changes nothing, since no lease is forgotten in a restart.
 func (s *Store) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
-	if r.Name == "" || len(r.Owner) != 22 || r.TTL < time.Millisecond {
+	if storekit.Validate(r) != nil || len(r.Owner) != 22 {
 		return guard.Lease{}, fmt.Errorf("%w: a request needs a name, an owner of 22 characters and a TTL", guard.ErrInvalid)
 	}
 	var (
@@ -94,16 +96,20 @@ func (s *Store) Acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 		said, holder, span, value string
 		at, wait                  int64
 		mark, token               fence.Token
-		waits                     bool
+		waits, anySent            bool
 	)
 	args := []any{r.Owner, r.TTL.Microseconds(), int64(r.Floor), clean(r.Label[:min(len(r.Label), maxLabel)]), clean(r.Trace), r.Queue, s.listen != nil, r.Places}
 	err := repeat(func() error {
-		err := s.verbsFor(r).acquire.do(ctx, r.Name, args, &said, &at, &mark, &token, &wait, &waits, &holder, &span, &value)
-		if err != nil && breaks(err) { // the server did not answer
-			s.late.Store(r.Owner, true)
+		copySent, err := s.verbsFor(r).acquire.do(ctx, r.Name, args, &said, &at, &mark, &token, &wait, &waits, &holder, &span, &value)
+		if copySent && err != nil && breaks(err) { // the server did not answer
+			s.late.Put(r.Owner, struct{}{}, time.Hour)
 		}
+		anySent = anySent || copySent
 		return err
 	})
+	if err != nil && !anySent {
+		return guard.Lease{}, storekit.NeverSent(err)
+	}
 	if err != nil {
 		return guard.Lease{}, err
 	}
@@ -140,7 +146,8 @@ func (s *Store) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
 	)
 	sent := time.Now()
 	err := repeat(func() error {
-		return s.verbsFor(l.Request).renew.do(ctx, l.Name, []any{l.Owner, l.TTL.Microseconds(), int64(l.Token)}, &said, &token, &waits)
+		_, err := s.verbsFor(l.Request).renew.do(ctx, l.Name, []any{l.Owner, l.TTL.Microseconds(), int64(l.Token)}, &said, &token, &waits)
+		return err
 	})
 	if errors.Is(err, guard.ErrUnavailable) && ctx.Err() != nil {
 		err = fmt.Errorf("%w (%s)", err, poolAdvice)
@@ -167,15 +174,15 @@ func repeat(do func() error) error {
 
 // Release implements [guard.Store].
 func (s *Store) Release(ctx context.Context, l guard.Lease) error {
-	_, late := s.late.Load(l.Owner)
+	late := s.late.Has(l.Owner)
 	abandon := l.Token == 0
 	if abandon {
 		l.Rest = 0
 	}
 	var said string
-	err := s.verbsFor(l.Request).release.do(ctx, l.Name, []any{l.Owner, abandon || late, l.Rest.Microseconds(), clean(l.Value)}, &said)
+	_, err := s.verbsFor(l.Request).release.do(ctx, l.Name, []any{l.Owner, abandon || late, l.Rest.Microseconds(), clean(l.Value)}, &said)
 	if err != nil {
-		return mendable(err)
+		return storekit.ForRelease(err)
 	}
 	s.late.Delete(l.Owner)
 	s.waiters.drop(l.Owner)

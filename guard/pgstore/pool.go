@@ -7,6 +7,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-go/holdfast/guard/internal/safesql"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const (
@@ -34,7 +37,7 @@ type pool struct {
 
 func newPool(driver, url string) (*pool, error) {
 	p := &pool{connect: func() (*sql.DB, error) {
-		db, err := sql.Open(driver, url)
+		db, err := safesql.Open(driver, url)
 		if err != nil {
 			return nil, err
 		}
@@ -73,7 +76,7 @@ func (p *pool) dead(db *sql.DB) bool {
 		return true
 	}
 	served := p.served.Load()
-	if time.Since(p.tried) < answerIn || p.answers(db, time.Second) || p.served.Load() != served {
+	if time.Since(p.tried) < storekit.CallLimit || p.answers(db, time.Second) || p.served.Load() != served {
 		return false
 	}
 	p.tried = time.Now()
@@ -81,7 +84,7 @@ func (p *pool) dead(db *sql.DB) bool {
 	if err != nil {
 		return false
 	}
-	if !p.answers(other, answerIn/2) || p.served.Load() != served {
+	if !p.answers(other, storekit.CallLimit/2) || p.served.Load() != served {
 		go other.Close() // here and below: a dead connection takes its time
 		return false
 	}
@@ -90,21 +93,9 @@ func (p *pool) dead(db *sql.DB) bool {
 	return true
 }
 
+// answers does not rely on the driver to return in time: lib/pq goes on waiting for a server that is silent.
 func (p *pool) answers(db *sql.DB, within time.Duration) bool {
 	ctx, cancel := context.WithTimeout(p.open, within)
 	defer cancel()
-	return await(ctx, func() error { return db.PingContext(ctx) }) == nil
-}
-
-// await returns when ctx ends even if the driver does not: lib/pq goes on waiting for a server that
-// is silent.
-func await(ctx context.Context, do func() error) error {
-	done := make(chan error, 1)
-	go func() { done <- do() }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return storekit.Await(ctx, func() error { return db.PingContext(ctx) }) == nil
 }

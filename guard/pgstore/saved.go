@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
@@ -29,7 +30,11 @@ func (s *Store) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.V
 		stored guard.Version
 	)
 	args := []any{l.Owner, l.Grace, int64(v.Version.Token), v.Version.Count, v.Keep.Microseconds(), guard.VersionTTL.Microseconds(), v.Value}
-	if err := repeat(func() error { return s.save.do(ctx, l.Name, args, &said, &stored.Token, &stored.Count) }); err != nil {
+	err := repeat(func() error {
+		_, err := s.save.do(ctx, l.Name, args, &said, &stored.Token, &stored.Count)
+		return err
+	})
+	if err != nil {
 		return guard.Version{}, explainRights(err)
 	}
 	if said != "saved" {
@@ -123,9 +128,9 @@ func (s *Store) savedRows(ctx context.Context, from, arg string) ([]savedRow, in
 // explainRights reports a missing right as an unfinished migration, since roles that were set up for
 // an older release have rights on the table holdfast only.
 func explainRights(err error) error {
-	if refused, ok := errors.AsType[*refusedError](err); ok && sqlState(err) == insufficientPrivilege {
+	if refused, ok := errors.AsType[*storekit.Error](err); ok && sqlState(err) == insufficientPrivilege {
 		return fmt.Errorf("%w: the migration that runs pgstore.Schema must also GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast, holdfast_saved to this role: %w",
-			guard.ErrUnsupported, refused.error)
+			guard.ErrUnsupported, refused.Unwrap())
 	}
 	return err
 }

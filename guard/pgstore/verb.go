@@ -5,9 +5,12 @@ import (
 	"container/list"
 	"context"
 	"encoding/json"
+	"errors"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const (
@@ -49,29 +52,32 @@ type call struct {
 	leave  func() // tells its statement that nobody waits for this call; nil while it is in the queue
 	done   chan error
 
+	sent       bool          // A statement with this call got a connection.
 	replicated bool          // Its commit had to wait for a standby.
 	took       time.Duration // of its statement
 }
 
 // do makes one call. After an error answer must not be read: the statement may still be on its way.
-func (v *verb) do(ctx context.Context, name string, args []any, answer ...any) error {
+// If sent is false, the call has not reached the server and never will.
+func (v *verb) do(ctx context.Context, name string, args []any, answer ...any) (sent bool, err error) {
 	if ctx.Err() != nil {
-		return context.Cause(ctx)
+		return false, context.Cause(ctx)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, answerIn, errSilent)
+	ctx, cancel := context.WithTimeoutCause(ctx, storekit.CallLimit, errSilent)
 	defer cancel()
 	c := &call{name: name, args: args, answer: answer}
-	if err := v.submit(ctx, c); err != nil || !c.replicated || c.took < confirmAfter {
-		return err
+	if sent, err = v.submit(ctx, c); err != nil || !c.replicated || c.took < confirmAfter {
+		return sent, err
 	}
 	// If the wait for a standby is cancelled, PostgreSQL reports success with a warning that database/sql
 	// does not pass on. The repeated call writes again, so its commit waits for both.
 	// Source: SyncRepWaitForLSN, https://github.com/postgres/postgres/blob/master/src/backend/replication/syncrep.c
-	return v.submit(ctx, &call{name: name, args: args, answer: answer})
+	_, err = v.submit(ctx, &call{name: name, args: args, answer: answer})
+	return true, err
 }
 
 // submit queues c and waits for its answer.
-func (v *verb) submit(ctx context.Context, c *call) error {
+func (v *verb) submit(ctx context.Context, c *call) (sent bool, err error) {
 	c.done = make(chan error, 1)
 	v.mu.Lock()
 	queued := v.queue.PushBack(c)
@@ -79,7 +85,7 @@ func (v *verb) submit(ctx context.Context, c *call) error {
 	v.mu.Unlock()
 	select {
 	case err := <-c.done:
-		return v.store.explain(ctx, err)
+		return c.sent, v.store.explain(ctx, err)
 	case <-ctx.Done():
 	}
 	v.mu.Lock()
@@ -89,7 +95,7 @@ func (v *verb) submit(ctx context.Context, c *call) error {
 	} else {
 		v.queue.Remove(queued)
 	}
-	return v.store.explain(ctx, ctx.Err())
+	return c.leave != nil, v.store.explain(ctx, ctx.Err())
 }
 
 // sendLocked sends what has gathered, if there is a place for one more statement. The place is free
@@ -158,9 +164,11 @@ func (v *verb) send(ctx context.Context, batch []*call) {
 	if err == nil {
 		err = v.store.query(ctx, v.query, []any{string(text), patience}, answers)
 	}
+	_, unconnected := errors.AsType[*connectError](err)
 	var alone sync.WaitGroup
 	defer alone.Wait()
 	for i, c := range batch {
+		c.sent = c.sent || !unconnected
 		if len(batch) > 1 && err != nil && mayBeOneCall(err) {
 			alone.Go(func() { v.send(ctx, batch[i:i+1]) })
 		} else {

@@ -35,6 +35,7 @@ var table = []row{
 	{"internal/runs", "fence", "a stored format that guard writes and the tools read"},
 	{"guard/internal/mirror", "fence", "it only defines an operation of redlock's nodes"},
 	{"guard/internal/storekit", "guard retry", "the rules of the contract; it knows no server"},
+	{"guard/internal/safesql", "guard/internal/storekit", "it wraps any driver and knows no lock"},
 	{"guard/internal/probe", "guard guard/internal/storekit", "it uses a store as a caller would"},
 	{"guard/internal/record", "guard fence", "a pure state machine"},
 	{"guard/internal/cas", "guard guard/internal/record fence internal/runs", "it knows no server"},
@@ -46,7 +47,7 @@ var table = []row{
 	{"guard/memstore", "guard guard/internal/record guard/internal/probe guard/internal/mirror fence retry" + system, "tests of users run with it and should build fast"},
 	{"guard/redisstore", "guard/internal/probe guard/internal/mirror guard fence guard/redisstore/internal/lane internal/runs" + goRedis, ""},
 	{"guard/redisstore/internal/lane", goRedis, ""},
-	{"guard/pgstore", "guard guard/internal/probe fence internal/runs", "database/sql is the interface to every driver"},
+	{"guard/pgstore", "guard guard/internal/probe fence internal/runs guard/internal/storekit guard/internal/safesql", "database/sql is the interface to every driver"},
 	{"guard/guardtest", "guard guard/job fence" + testify, "the one public package for test code"},
 
 	{"otelx", "guard fence" + telemetry, "the API only: choosing an SDK is the application's part"},
