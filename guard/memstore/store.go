@@ -10,12 +10,13 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/record"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // Acquire implements [guard.Store].
 func (s *Store) Acquire(ctx context.Context, r guard.Request) (l guard.Lease, err error) {
 	err = s.step(ctx, r.Name, func(e *entry, now time.Time) error {
-		if err := record.Validate(r); err != nil {
+		if err := storekit.Validate(r); err != nil {
 			return err
 		}
 		// A new grant or position gets a new channel, so that notices for an earlier one do not reach it.

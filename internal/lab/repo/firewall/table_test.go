@@ -44,7 +44,7 @@ var table = []row{
 	{"internal/kubeclient", "", "kubestore and the command share it"},
 	{"guard/job", "guard fence retry internal/runs github.com/robfig/cron/v3", "a verb needs only the exported API of guard; the stored format is shared with OncePer"},
 	{"guard/redlock", "guard guard/internal/probe guard/internal/mirror fence internal/runs", "one store made of several"},
-	{"guard/memstore", "guard guard/internal/record guard/internal/probe guard/internal/mirror fence retry" + system, "tests of users run with it and should build fast"},
+	{"guard/memstore", "guard guard/internal/record guard/internal/probe guard/internal/mirror fence retry guard/internal/storekit" + system, "tests of users run with it and should build fast"},
 	{"guard/redisstore", "guard/internal/probe guard/internal/mirror guard fence guard/redisstore/internal/lane internal/runs" + goRedis, ""},
 	{"guard/redisstore/internal/lane", goRedis, ""},
 	{"guard/pgstore", "guard guard/internal/probe fence internal/runs guard/internal/storekit guard/internal/safesql", "database/sql is the interface to every driver"},
