@@ -15,8 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const (
@@ -166,12 +165,12 @@ func (a *api) explain(k *kind, err error) error {
 	switch {
 	case k.worked.Load():
 	case status.code == http.StatusForbidden, status.code == http.StatusNotFound && !status.noSuchLease():
-		return fmt.Errorf("%w: %w", guard.ErrUnsupported, cas.Permanent(err))
+		return storekit.Unsupported(err)
 	case status.code == http.StatusBadRequest, status.code == http.StatusUnprocessableEntity:
-		return cas.Permanent(err)
+		return storekit.Permanent(err)
 	case a.reached.Load():
 	case untrusted, errors.Is(err, http.ErrSchemeMismatch), status.code == http.StatusUnauthorized:
-		return cas.Permanent(err)
+		return storekit.Permanent(err)
 	}
 	return err
 }

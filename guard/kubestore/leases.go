@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const watchFor = 5 * time.Minute
@@ -73,7 +74,7 @@ func (k *leases) Write(ctx context.Context, row cas.Row, data []byte) (string, e
 	case err != nil:
 		return "", err
 	case l.Metadata.Annotations[recordAnnotation] != string(data):
-		return "", cas.Permanent(errors.New("the server did not store the annotation " + recordAnnotation + "; an admission policy may remove it"))
+		return "", storekit.Permanent(errors.New("the server did not store the annotation " + recordAnnotation + "; an admission policy may remove it"))
 	}
 	k.seen.note(&l, at.answered, true)
 	return l.Metadata.ResourceVersion, nil
@@ -133,7 +134,7 @@ func (k *leases) page(ctx context.Context, selector, cursor string) (rows []cas.
 	if err == nil && cursor == "" && selector != adopted && len(page.Items) == 0 { // The list of a misspelled namespace is empty too.
 		_, err := k.do(ctx, http.MethodGet, "/api/v1/namespaces/"+k.namespace, nil, nil)
 		if status := statusOf(err); status.code == http.StatusNotFound && status.Details.Kind == "namespaces" {
-			return nil, "", cas.Permanent(err)
+			return nil, "", storekit.Permanent(err)
 		}
 	}
 	for _, l := range page.Items {

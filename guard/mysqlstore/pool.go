@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const connections = 16
@@ -82,7 +82,7 @@ func (p *pool) run(ctx context.Context, statement func() error) error {
 	case unprepared.MatchString(err.Error()):
 		return fmt.Errorf("%w: run mysqlstore.Schema in a migration, and GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast: %w", guard.ErrUnsupported, err)
 	case refused.MatchString(err.Error()), mistyped.MatchString(err.Error()), !p.reached.Load() && untrusted.MatchString(err.Error()):
-		return cas.Permanent(err)
+		return storekit.Permanent(err)
 	}
 	p.dropIdle()
 	return err

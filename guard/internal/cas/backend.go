@@ -31,7 +31,7 @@ type Row struct {
 }
 
 // Backend is a server. A confirmed write is durable, and every later read sees it. Each context has
-// a deadline. An error counts as an outage unless it is [Permanent] or a [guard.ErrUnsupported].
+// a deadline. An error counts as an outage unless it is [storekit.Permanent] or a [guard.ErrUnsupported].
 type Backend interface {
 	// Read returns the row of a name, or an empty record without a version.
 	Read(ctx context.Context, name string) (Row, error)
@@ -71,14 +71,6 @@ type JobPager interface {
 	// JobPage is like Page, but may leave out rows without a job record. A page may be empty.
 	JobPage(ctx context.Context, cursor string) (rows []Row, next string, err error)
 }
-
-// Permanent marks an error that stays until somebody acts, such as a wrong password.
-func Permanent(err error) error { return permanentError{err} }
-
-type permanentError struct{ error }
-
-func (e permanentError) Unwrap() error { return e.error }
-func (permanentError) Permanent() bool { return true }
 
 // format must rise with any change of a field or a rule that an older client would mishandle.
 const format = 1

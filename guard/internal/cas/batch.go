@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/record"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // overtakeAfter is the least time that a request waits for an earlier one, whose answer may be lost.
@@ -36,6 +37,7 @@ type operation struct {
 
 	answer    chan error
 	withdrawn atomic.Bool
+	read      atomic.Bool // A read for it has succeeded, so a write may follow.
 	delay     atomic.Pointer[delay]
 }
 
@@ -51,7 +53,7 @@ func (op *operation) contention(err error) error {
 		return err
 	}
 	if op.once && !op.taken.Load() { // After a refusal its caller would silently skip its work.
-		return failure(errContended)
+		return storekit.Unavailable(errContended)
 	}
 	return askAgain(op.delay.Load().blocker)
 }
@@ -93,7 +95,7 @@ func (s *Store) do(ctx context.Context, name string, op *operation) error {
 	}
 	b.waiting = append(b.waiting, op)
 	s.mu.Unlock()
-	end := time.Now().Add(callLimit)
+	end := time.Now().Add(storekit.CallLimit)
 	var refusal <-chan time.Time
 	if op.queues {
 		refusal = time.After(refuseAfter)
@@ -113,7 +115,7 @@ func (s *Store) do(ctx context.Context, name string, op *operation) error {
 		}
 	}
 	op.withdrawn.Store(true)
-	return failure(errSilent)
+	return storekit.Unavailable(storekit.ErrSilent)
 }
 
 // startWorker starts one if b has none, or if they seem stuck. It returns when to look again.
@@ -121,7 +123,7 @@ func (s *Store) startWorker(name string, b *batch) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(b.waiting) == 0 {
-		return callLimit
+		return storekit.CallLimit
 	}
 	patience := time.Duration(b.workers) * (overtakeAfter + time.Duration(max(4*s.trip.Load(), 2*s.attempt.Load())))
 	if left := patience - time.Since(b.began); left > 0 {
@@ -130,7 +132,7 @@ func (s *Store) startWorker(name string, b *batch) time.Duration {
 	b.workers++
 	b.began = time.Now()
 	go s.work(name, b)
-	return callLimit
+	return storekit.CallLimit
 }
 
 // work does not use the callers' contexts: a driver closes the connection of a cancelled request.

@@ -2,56 +2,35 @@ package cas
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-const callLimit = 10 * time.Second
-
-var errSilent = errors.New("no answer within 10s")
-
 // request calls the backend with a time limit, and classifies its error.
 func (s *Store) request(parent context.Context, call func(context.Context) error) error {
-	ctx, cancel := context.WithTimeoutCause(parent, callLimit, errSilent)
+	ctx, cancel := storekit.Limit(parent)
 	defer cancel()
 	err := context.Cause(s.life)
 	if err == nil && parent.Err() == nil {
-		if err = contained(func() error { return call(ctx) }); err == nil {
+		if err = storekit.Call("panic", func() error { return call(ctx) }); err == nil {
 			return nil
 		}
 	}
 	switch {
 	case s.life.Err() != nil:
-		return failure(context.Cause(s.life))
+		return storekit.Unavailable(context.Cause(s.life))
 	case parent.Err() != nil:
 		return context.Cause(parent)
 	case ctx.Err() != nil: // The deadline must not pass for the caller's own.
-		return failure(fmt.Errorf("%w: %s", errSilent, err.Error()))
+		return storekit.Unavailable(fmt.Errorf("%w: %s", storekit.ErrSilent, err.Error()))
 	}
-	return failure(err)
-}
-
-// contained keeps a panic of the user's driver or transport from ending the process.
-func contained(call func() error) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = Permanent(fmt.Errorf("panic: %v", p))
-		}
-	}()
-	return call()
-}
-
-func failure(err error) error {
-	if errors.Is(err, guard.ErrUnsupported) {
-		return err
-	}
-	return fmt.Errorf("%w: %w", guard.ErrUnavailable, err)
+	return storekit.Unavailable(err)
 }
 
 // pollsAtOnce leaves some of a backend's connections to requests that a caller waits for.

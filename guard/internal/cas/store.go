@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/record"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // Each write carries the whole record, so everything in it is bounded.
@@ -55,7 +56,7 @@ func New(b Backend) *Store {
 // Close gives a running clean-up a second to finish, and ends all requests. Close the Guard first.
 func (s *Store) Close() error {
 	s.awaitSweeps()
-	s.end(Permanent(errors.New("the store is closed")))
+	s.end(storekit.Permanent(errors.New("the store is closed")))
 	return nil
 }
 
@@ -92,6 +93,9 @@ func (s *Store) Acquire(ctx context.Context, q guard.Request) (guard.Lease, erro
 		s.unfollow(q)
 		l.Request = q
 		return l, nil
+	case !op.read.Load(): // A write that failed proves nothing, since the client library may have sent it twice.
+		s.unfollow(q)
+		return guard.Lease{}, storekit.NeverSent(err)
 	case !isHeld || op.withdrawn.Load(): // The cause of ctx may be another request's refusal.
 		s.unfollow(q)
 		return guard.Lease{}, op.contention(err)
@@ -114,7 +118,7 @@ func (s *Store) validate(q guard.Request) error {
 	case q.Places > 0 && s.reserver == nil:
 		return fmt.Errorf("%w: this store has only exclusive locks, so Shared and AtMost do not work", guard.ErrUnsupported)
 	}
-	return record.Validate(q)
+	return storekit.Validate(q)
 }
 
 func validateName(name string) error {
@@ -164,10 +168,10 @@ func (s *Store) Release(ctx context.Context, l guard.Lease) error {
 		op.departs = l.Owner
 	}
 	err := s.do(ctx, l.Name, op)
-	if refusal, ok := errors.AsType[permanentError](err); ok && s.life.Err() == nil { // A right may be back in a moment.
-		return failure(refusal.error)
+	if s.life.Err() != nil { // A closed store stays closed.
+		return err
 	}
-	return err
+	return storekit.ForRelease(err)
 }
 
 // Break implements [guard.Inspector].

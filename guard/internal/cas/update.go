@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/record"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // update applies operations to one record until no other write comes between.
@@ -55,6 +56,9 @@ func (u *update) try() ([]error, error) {
 	row, err := s.read(s.life, u.name)
 	if err != nil {
 		return nil, err
+	}
+	for _, op := range u.ops { // This comes first, so that a caller who withdraws either sees it or is dropped.
+		op.read.Store(true)
 	}
 	u.dropWithdrawn() // The owner of such a request may have been abandoned before this read.
 	row.Compact(row.Now)
@@ -105,7 +109,7 @@ func (u *update) apply(row *Row) (answers []error, data []byte, err error) {
 	row.Updated = row.Now
 	before, err := encode(row.Record)
 	if err != nil {
-		return nil, nil, failure(err)
+		return nil, nil, storekit.Unavailable(err)
 	}
 	answers = make([]error, len(u.ops))
 	for i, op := range u.ops {
@@ -126,7 +130,7 @@ func (u *update) apply(row *Row) (answers []error, data []byte, err error) {
 		data, err = encode(row.Record)
 	}
 	if err != nil {
-		return nil, nil, failure(err)
+		return nil, nil, storekit.Unavailable(err)
 	}
 	return answers, data, nil
 }

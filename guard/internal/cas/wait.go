@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const (
@@ -98,7 +99,9 @@ func (s *Store) observe(ctx context.Context, name string, w *watch) {
 		s.waiters.mu.Unlock()
 		if watcher, ok := s.backend.(Watcher); ok {
 			began := time.Now()
-			_ = contained(func() error { return watcher.Watch(ctx, name, func(row Row) { s.report(name, w, row, time.Now()) }) })
+			_ = storekit.Call("panic", func() error {
+				return watcher.Watch(ctx, name, func(row Row) { s.report(name, w, row, time.Now()) })
+			})
 			pause = rewatchPause + rand.N(rewatchPause) - time.Since(began)
 		}
 		if sleep(ctx, max(pause, s.waiters.minPause())); ctx.Err() != nil {

@@ -15,14 +15,6 @@ type Limits struct {
 	Slack   time.Duration // The caller is this slow to react, which lengthens its turn.
 }
 
-// Validate refuses a request that no record would accept.
-func Validate(q guard.Request) error {
-	if q.Name == "" || q.Owner == "" || q.TTL < time.Millisecond {
-		return fmt.Errorf("%w: a request needs a name, an owner and a TTL", guard.ErrInvalid)
-	}
-	return nil
-}
-
 // Acquire is the step for [guard.Store.Acquire]. The lease counts from sent, by the caller's clock.
 func (r *Record) Acquire(q guard.Request, sent, now time.Time, limits Limits) (guard.Lease, error) {
 	switch r.Expire(now); {
