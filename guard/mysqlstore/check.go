@@ -4,10 +4,10 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
-	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/probe"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const settingsQuery = `SELECT VERSION(), @@innodb_flush_log_at_trx_commit, @@log_bin, @@sync_binlog, CONCAT(
@@ -23,7 +23,7 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	if found.Err() != nil {
 		return found
 	}
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, storekit.CallLimit)
 	defer cancel()
 	var version, layout string
 	var flush, binlog, syncBinlog int

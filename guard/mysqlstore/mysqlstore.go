@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 )
 
 // Schema returns the statement that creates the table holdfast. It may run repeatedly. Names are
@@ -58,7 +59,7 @@ var dsnAddress = regexp.MustCompile(`(?:^|@)\w+\(([^@()]*)\)/[^@]*$`)
 // It takes no *sql.DB, because the transactions of
 // the work could take all connections of a shared one, and keep a lock from being renewed.
 func Open(driver, dsn string) (*Store, error) {
-	db, err := sql.Open(driver, dsn)
+	db, err := safesql.Open(driver, dsn)
 	address := dsnAddress.FindStringSubmatch(dsn)
 	if err != nil {
 		if address == nil && slices.Contains(sql.Drivers(), driver) { // The driver may quote the password as an address.

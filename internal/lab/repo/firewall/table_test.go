@@ -39,7 +39,7 @@ var table = []row{
 	{"guard/internal/probe", "guard guard/internal/storekit", "it uses a store as a caller would"},
 	{"guard/internal/record", "guard fence", "a pure state machine"},
 	{"guard/internal/cas", "guard guard/internal/record fence internal/runs guard/internal/storekit", "it knows no server"},
-	{"guard/mysqlstore", "guard guard/internal/cas guard/internal/probe internal/runs guard/internal/storekit", "database/sql is the interface to every driver"},
+	{"guard/mysqlstore", "guard guard/internal/cas guard/internal/probe internal/runs guard/internal/storekit guard/internal/safesql", "database/sql is the interface to every driver"},
 	{"guard/kubestore", "guard guard/internal/cas guard/internal/record guard/internal/probe internal/kubeclient guard/internal/storekit", "net/http is the interface to client-go"},
 	{"internal/kubeclient", "", "kubestore and the command share it"},
 	{"guard/job", "guard fence retry internal/runs github.com/robfig/cron/v3", "a verb needs only the exported API of guard; the stored format is shared with OncePer"},
