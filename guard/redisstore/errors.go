@@ -11,14 +11,22 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
 )
 
 // serverError is a [guard.ErrUnavailable] with what go-redis or the server said.
 type serverError struct {
-	name      string
-	err       error
-	permanent bool
+	name string
+	err  error
+}
+
+// unavailable returns the serverError for a name. If permanent is set, asking again is of no use.
+func unavailable(name string, err error, permanent bool) error {
+	if permanent {
+		return storekit.Permanent(&serverError{name, err})
+	}
+	return &serverError{name, err}
 }
 
 func (e *serverError) Error() string {
@@ -29,17 +37,8 @@ func (e *serverError) Is(target error) bool { return target == guard.ErrUnavaila
 func (e *serverError) Unwrap() error        { return e.err }
 func (e *serverError) ErrorType() string    { return "unavailable" }
 
-// Permanent tells package guard that asking again is of no use.
-func (e *serverError) Permanent() bool { return e.permanent }
-
-// refused is the error of a request that was not carried out and never will be: it
-// was not sent, or the server answered with an error.
-type refused struct{ error }
-
-func (e refused) Unwrap() error { return e.error }
-
-// Refused tells package guard that nothing has to be undone.
-func (refused) Refused() bool { return true }
+// Permanent hides what an error of the user's hook may say. Only [unavailable] decides that.
+func (*serverError) Permanent() bool { return false }
 
 // permanentCodes are answers that stay the same until somebody acts: rights,
 // passwords, another type of key. What a script passes on stands anywhere in the text.
@@ -59,30 +58,21 @@ var unsupportedCodes = []string{
 	"syntax error", // SET with GET, before Redis 6.2
 }
 
-// mendable takes from the error of a release that asking again is of no use: the server may accept
-// the password, or give the right, a moment later.
-func mendable(err error) error {
-	if refusal, ok := errors.AsType[*serverError](err); ok && lane.IsServerError(refusal.err) {
-		return &serverError{refusal.name, refusal.err, false}
-	}
-	return err
-}
-
 func explain(name string, err error) error {
 	if !lane.IsServerError(err) {
-		return &serverError{name, err, neverBetter(err)}
+		return unavailable(name, err, neverBetter(err))
 	}
 	has := func(code string) bool { return strings.Contains(err.Error(), code) }
 	if has("not allowed from script") || has("command called from") {
 		return fmt.Errorf("%w: the server forbids a command in scripts, probably TIME, which every lock needs: %w", guard.ErrUnsupported, err)
 	}
 	if has("cluster support disabled") {
-		return &serverError{name, fmt.Errorf("the server is not part of a Cluster, use redis.NewClient: %w", err), true}
+		return unavailable(name, fmt.Errorf("the server is not part of a Cluster, use redis.NewClient: %w", err), true)
 	}
 	if slices.ContainsFunc(unsupportedCodes, has) {
 		return fmt.Errorf("%w, want Redis %s or newer: %w", guard.ErrUnsupported, minVersion, err)
 	}
-	return &serverError{name, err, slices.ContainsFunc(permanentCodes, has)}
+	return unavailable(name, err, slices.ContainsFunc(permanentCodes, has))
 }
 
 const useClusterClient = "use a Cluster client (redis.NewClusterClient)"
@@ -99,7 +89,7 @@ func (e *engine) explainRouting(ctx context.Context, name string, err error) err
 	case *redis.Client:
 		// A redirection to the client's own address means that a DNS name has followed a failover.
 		if addr, moved := redis.IsMovedError(err); moved && addr != c.Options().Addr {
-			return &serverError{name, fmt.Errorf("the server is a node of a Cluster, %s: %w", useClusterClient, err), true}
+			return unavailable(name, fmt.Errorf("the server is a node of a Cluster, %s: %w", useClusterClient, err), true)
 		}
 	}
 	return explain(name, err)
@@ -107,8 +97,8 @@ func (e *engine) explainRouting(ctx context.Context, name string, err error) err
 
 // isPermanent reports whether an error of explain says that asking again is of no use.
 func isPermanent(err error) bool {
-	failure, ok := errors.AsType[*serverError](err)
-	return ok && failure.permanent || errors.Is(err, guard.ErrUnsupported)
+	failure, ok := errors.AsType[*storekit.Error](err)
+	return ok && failure.Permanent() || errors.Is(err, guard.ErrUnsupported)
 }
 
 // isOutOfMemory reports whether the server may not write.
@@ -117,10 +107,9 @@ func isOutOfMemory(err error) bool { return strings.Contains(err.Error(), "OOM c
 // neverBetter reports whether the client itself will fail in the same way again.
 func neverBetter(err error) bool {
 	var (
-		panicked *lane.PanicError
-		verify   *tls.CertificateVerificationError
-		plain    tls.RecordHeaderError
+		verify *tls.CertificateVerificationError
+		plain  tls.RecordHeaderError
 	)
-	return errors.Is(err, redis.ErrClosed) || errors.As(err, &panicked) || errors.As(err, &verify) ||
+	return errors.Is(err, redis.ErrClosed) || storekit.IsPanic(err) || errors.As(err, &verify) ||
 		errors.As(err, &plain) && !isPlainRefusal(err) || isTLSRejection(err)
 }

@@ -1,41 +1,31 @@
 package redisstore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
 )
 
 // await returns the result of f, or an error when ctx ends or 10 s have passed. go-redis does not
 // give up a read when its context ends.
 func await[T any](ctx context.Context, f func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Second, lane.ErrUnanswered)
+	ctx, cancel := context.WithTimeoutCause(ctx, storekit.CallLimit, lane.ErrUnanswered)
 	defer cancel()
 	var value, zero T
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		defer func() {
-			if p := recover(); p != nil {
-				err = fmt.Errorf("the client panicked: %v", p)
-			}
-			done <- err
-		}()
+	err := storekit.Await(ctx, func() (err error) {
 		value, err = f(ctx)
-	}()
-	select {
-	case err := <-done:
-		if err == nil || ctx.Err() == nil {
-			return value, err
-		}
-	case <-ctx.Done():
+		return err
+	})
+	if err != nil {
+		return zero, cmp.Or(context.Cause(ctx), err)
 	}
-	return zero, context.Cause(ctx)
+	return value, nil
 }
 
 // serverInfo returns the section "server" of INFO from the node that has a name.

@@ -201,19 +201,9 @@ func scanKeys(ctx context.Context, server redis.UniversalClient, match string, c
 
 // walk reads every name for which step finds a key with the given end, until each returns false.
 func walk[T any](ctx context.Context, s *Store, step scanner, end string, read func(name string) (T, error), each func(name string, v T) bool) error {
-	servers := []redis.UniversalClient{s.rdb}
-	if cluster, is := s.rdb.(*redis.ClusterClient); is {
-		servers = nil
-		var mu sync.Mutex // go-redis calls for all at once
-		err := cluster.ForEachMaster(ctx, func(_ context.Context, c *redis.Client) error {
-			mu.Lock()
-			defer mu.Unlock()
-			servers = append(servers, c)
-			return nil
-		})
-		if err != nil {
-			return explain("*", err)
-		}
+	servers, err := await(ctx, s.primaries)
+	if err != nil {
+		return cmp.Or(context.Cause(ctx), explain("*", err))
 	}
 	for _, server := range servers {
 		for cursor, more := uint64(0), true; more; more = cursor != 0 {
@@ -236,6 +226,22 @@ func walk[T any](ctx context.Context, s *Store, step scanner, end string, read f
 	return nil
 }
 
+// primaries returns a client for each server that has keys.
+func (e *engine) primaries(ctx context.Context) (servers []redis.UniversalClient, err error) {
+	cluster, is := e.rdb.(*redis.ClusterClient)
+	if !is {
+		return []redis.UniversalClient{e.rdb}, nil
+	}
+	var mu sync.Mutex // go-redis calls for all at once
+	err = cluster.ForEachMaster(ctx, func(_ context.Context, c *redis.Client) error {
+		mu.Lock()
+		defer mu.Unlock()
+		servers = append(servers, c)
+		return nil
+	})
+	return servers, err
+}
+
 // scan returns the names among the next keys.
 func (e *engine) scan(ctx context.Context, server redis.UniversalClient, step scanner, end string, cursor uint64) (names []string, next uint64, err error) {
 	if ctx.Err() != nil {
@@ -246,30 +252,21 @@ func (e *engine) scan(ctx context.Context, server redis.UniversalClient, step sc
 	type page struct {
 		keys []string
 		next uint64
-		err  error
 	}
-	answer := make(chan page, 1)
-	go func() { // go-redis may not give up a read when ctx ends.
-		keys, next, err := step(ctx, server, match, cursor)
-		answer <- page{keys, next, err}
-	}()
-	var keys []string
-	select {
-	case p := <-answer:
-		keys, next, err = p.keys, p.next, p.err
-	case <-ctx.Done():
-		return nil, 0, context.Cause(ctx)
-	}
+	p, err := await(ctx, func(ctx context.Context) (p page, err error) {
+		p.keys, p.next, err = step(ctx, server, match, cursor)
+		return p, err
+	})
 	if err != nil {
-		return nil, 0, explain("*", err)
+		return nil, 0, cmp.Or(context.Cause(ctx), explain("*", err))
 	}
-	for _, key := range keys {
+	for _, key := range p.keys {
 		name := strings.TrimSuffix(strings.TrimPrefix(key, open), end)
 		if name != "" && !strings.ContainsAny(name, "{}") {
 			names = append(names, name)
 		}
 	}
-	return names, next, nil
+	return names, p.next, nil
 }
 
 // readAll reads the names, a few at a time.

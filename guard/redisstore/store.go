@@ -10,6 +10,8 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
 )
 
 // Acquire implements [guard.Store].
@@ -17,7 +19,7 @@ func (s *Store) Acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 	if err := s.check(ctx, &r); err != nil {
 		return guard.Lease{}, err
 	}
-	if r.Keep && r.Places == 0 && !s.late.has(r.Owner) { // else the lease may be there already, without the channel
+	if r.Keep && r.Places == 0 && !s.late.Has(r.Owner) { // else the lease may be there already, without the channel
 		if sub := s.wakes.subscribe(r.Name); sub != nil && s.wakes.hears(sub) {
 			return s.acquireToKeep(ctx, r, sub)
 		}
@@ -51,7 +53,7 @@ func (s *Store) acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 // take asks for a lease, which the scripts grant only if the server has been up for grace seconds.
 func (s *Store) take(ctx context.Context, r guard.Request, grace int64) (guard.Lease, error) {
 	w := s.wakes.find(r.Owner)
-	if w == nil && r.Places == 0 && !s.late.has(r.Owner) && !s.hot.has(r.Name) {
+	if w == nil && r.Places == 0 && !s.late.Has(r.Owner) && !s.hot.Has(r.Name) {
 		res, err := s.call(ctx, r.Name, s.acquireRequest(r, grace))
 		s.remember(r.Owner, res)
 		if err != nil && (r.Queue || !isOutOfMemory(err)) { // else the name may be held, which takes none to find out
@@ -61,7 +63,7 @@ func (s *Store) take(ctx context.Context, r guard.Request, grace int64) (guard.L
 		if err == nil && res.answer.kind == 'G' {
 			return lease(r, res), nil
 		}
-		s.hot.add(r.Name, liveness) // the next call goes the right way at once
+		s.hot.Put(r.Name, struct{}{}, liveness) // the next call goes the right way at once
 	}
 	return s.enter(ctx, r, w, grace)
 }
@@ -69,7 +71,7 @@ func (s *Store) take(ctx context.Context, r guard.Request, grace int64) (guard.L
 // remember notes that a request of owner's may still be on its way.
 func (s *Store) remember(owner string, res result) {
 	if res.unknown {
-		s.late.add(owner, time.Hour)
+		s.late.Put(owner, struct{}{}, time.Hour)
 	}
 }
 
@@ -113,7 +115,7 @@ func (s *Store) enter(ctx context.Context, r guard.Request, w *waiter, grace int
 	}
 	a := res.answer
 	if a.kind == 'H' {
-		s.hot.add(r.Name, liveness)
+		s.hot.Put(r.Name, struct{}{}, liveness)
 		held := a.held(r.Name)
 		if w != nil && a.ticket != "-" {
 			held.Wake = s.wakes.queued(w, a)
@@ -127,7 +129,7 @@ func (s *Store) enter(ctx context.Context, r guard.Request, w *waiter, grace int
 	switch a.kind {
 	case 'G':
 		if a.waiting {
-			s.hot.add(r.Name, liveness)
+			s.hot.Put(r.Name, struct{}{}, liveness)
 		}
 		return lease(r, res), nil
 	case 'V':
@@ -137,9 +139,9 @@ func (s *Store) enter(ctx context.Context, r guard.Request, w *waiter, grace int
 	case 'R':
 		return guard.Lease{}, fmt.Errorf("%w: floor %d is more than 1h ahead of the server's time", guard.ErrInvalid, r.Floor)
 	case 'U':
-		return guard.Lease{}, &serverError{r.Name, &graceError{time.Duration(a.seconds) * time.Second}, false}
+		return guard.Lease{}, unavailable(r.Name, &graceError{time.Duration(a.seconds) * time.Second}, false)
 	case 'I':
-		return guard.Lease{}, refused{&serverError{r.Name, errNoInfo, true}}
+		return guard.Lease{}, storekit.NeverSent(unavailable(r.Name, errNoInfo, true))
 	}
 	return guard.Lease{}, fmt.Errorf("redisstore: answer %q to enter", a.kind)
 }
@@ -194,6 +196,14 @@ func (s *Store) Renew(ctx context.Context, old guard.Lease) (guard.Lease, error)
 
 // Release implements [guard.Store].
 func (s *Store) Release(ctx context.Context, l guard.Lease) error {
+	err := s.release(ctx, l)
+	if err != nil && lane.IsServerError(err) { // A closed client or a wrong certificate stays as it is.
+		return storekit.ForRelease(err)
+	}
+	return err
+}
+
+func (s *Store) release(ctx context.Context, l guard.Lease) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -201,22 +211,22 @@ func (s *Store) Release(ctx context.Context, l guard.Lease) error {
 	if l.Keep {
 		s.wakes.drop(ring + l.Owner)
 	}
-	late, resent := l.Token == 0 || s.late.has(l.Owner), false
-	if !late && l.Rest == 0 && l.Places == 0 && !l.Waiters && !s.hot.has(l.Name) {
+	late, resent := l.Token == 0 || s.late.Has(l.Owner), false
+	if !late && l.Rest == 0 && l.Places == 0 && !l.Waiters && !s.hot.Has(l.Name) {
 		q := s.lanes.Get(releaseScript)
 		s.putKeys(q, 1, l.Name, l.Owner)
 		q.Put("-", l.Owner, "|")
 		res, err := s.call(ctx, l.Name, q)
 		if err != nil || res.answer.kind == 'D' {
-			return mendable(err)
+			return err
 		}
 		late, resent = res.unknown, res.unknown // an unanswered copy may have done it; leave a tombstone for good measure
 	}
 	res, err := s.call(ctx, l.Name, s.exitRequest(l, late))
 	if err != nil {
-		return mendable(err)
+		return err
 	}
-	s.late.drop(l.Owner)
+	s.late.Delete(l.Owner)
 	switch {
 	case res.answer.kind == 'D' || l.Token == 0:
 		return nil
@@ -231,11 +241,11 @@ func (s *Store) Release(ctx context.Context, l guard.Lease) error {
 // confirmValue returns lost unless an unanswered copy of the release has stored the value of l.
 func (s *Store) confirmValue(ctx context.Context, l guard.Lease, lost error) error {
 	v, err := s.look(ctx, l.Name, "", false)
-	if r, ok := errors.AsType[refused](err); ok {
-		err = r.error // The release itself may have been carried out.
+	if r, ok := errors.AsType[*storekit.Error](err); ok && r.Refused() {
+		err = r.Unwrap() // The release itself may have been carried out.
 	}
 	if err != nil || len(v.holders) == 1 && v.holders[0].Value == l.Value {
-		return mendable(err)
+		return err
 	}
 	return lost
 }

@@ -124,11 +124,13 @@ func TestAHookThatPanicsCostsOneCall(t *testing.T) {
 	hook := &buggy{}
 	rdb.AddHook(hook)
 	g := newGuard(t, rdb)
-	for range 20 { // on the caller's goroutine, and on others
+	for i := range 20 { // on the caller's goroutine, and on others
 		hook.panics.Store(1)
 		err := guard.Do(t.Context(), g.Name("x"), nothing)
 		require.ErrorIs(t, err, guard.ErrUnavailable)
 		require.ErrorContains(t, err, "a bug in a hook")
+		// The Guard abandons the owner in the background, and that request must not meet the next panic.
+		eventually(t, "a tombstone for each panic", func() bool { return len(rdb.Keys(t.Context(), leaseKey("x")+":x:*").Val()) > i })
 		require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
 	}
 }

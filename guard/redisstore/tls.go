@@ -67,7 +67,7 @@ func (e *engine) sendFirst(ctx context.Context, name string, q *lane.Request, r 
 		defer cancel(nil)
 		defer time.AfterFunc(suspectAfter, func() {
 			if err := e.tls.mismatch(); err != nil && !e.lanes.Reached() {
-				cancel(&serverError{name, err, true})
+				cancel(unavailable(name, err, true))
 			}
 		}).Stop()
 	}
@@ -75,7 +75,7 @@ func (e *engine) sendFirst(ctx context.Context, name string, q *lane.Request, r 
 	if e.tls.config == nil && lane.IsBroken(err) || isPlainRefusal(err) {
 		_, why := await(ctx, func(context.Context) (struct{}, error) { return struct{}{}, e.tls.mismatch() })
 		if errors.Is(why, errWantsTLS) || errors.Is(why, errLacksTLS) {
-			return &serverError{name, why, true}
+			return unavailable(name, why, true)
 		}
 	}
 	return err

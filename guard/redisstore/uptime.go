@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
 )
 
@@ -19,7 +20,7 @@ func (s *Store) acquireAfterGrace(ctx context.Context, r guard.Request, grace in
 		}
 	}
 	if err := s.upFor(ctx, r.Name, grace); err != nil {
-		return guard.Lease{}, refused{err}
+		return guard.Lease{}, storekit.NeverSent(err)
 	}
 	s.infoOutside.Store(true)
 	l, err := s.take(ctx, r, 0)
@@ -47,9 +48,9 @@ func graceLeft(name, info string, seconds int64) error {
 	up, err := strconv.ParseInt(field(info, "uptime_in_seconds"), 10, 64)
 	switch {
 	case err != nil:
-		return &serverError{name, errNoInfo, true}
+		return unavailable(name, errNoInfo, true)
 	case up < seconds:
-		return &serverError{name, &graceError{time.Duration(seconds-up) * time.Second}, false}
+		return unavailable(name, &graceError{time.Duration(seconds-up) * time.Second}, false)
 	}
 	return nil
 }

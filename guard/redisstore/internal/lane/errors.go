@@ -2,7 +2,6 @@ package lane
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -45,10 +44,8 @@ func IsBroken(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, &ne)
 }
 
-// PanicError is what a hook of the client panicked with.
-type PanicError struct{ value any }
-
-func (e *PanicError) Error() string { return fmt.Sprintf("the client panicked: %v", e.value) }
+// Panicked begins the error for a panic of the client, or of a hook of the user's.
+const Panicked = "the client panicked"
 
 // IsTimeout reports whether no answer came in time.
 func IsTimeout(err error) bool {

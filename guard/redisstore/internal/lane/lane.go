@@ -5,15 +5,15 @@ package lane
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 
 	maxBacklogBatch = 128 // requests in one batch while more than that are queued
 
-	answerWithin = 10 * time.Second // after this nobody waits for a batch
+	answerWithin = storekit.CallLimit // after this nobody waits for a batch
 
 	quickWithin = 25 * time.Millisecond // a caller may be stuck in a read this long
 	quickBelow  = 5 * time.Millisecond  // round trips that make that unlikely
@@ -311,15 +311,13 @@ func (l *lane) send(ctx context.Context, batch []*Request) (late bool) {
 // process sends requests. If a hook of the client panics, all that were not answered
 // fail with it: on this goroutine a panic would end the process.
 func process(send func(), batch ...*Request) {
-	defer func() {
-		if p := recover(); p != nil {
-			slog.Error("redisstore: the client panicked", "panic", p, "stack", string(debug.Stack()))
-			for _, q := range batch {
-				if q.cmd.Val() == "" {
-					q.cmd.SetErr(&PanicError{p})
-				}
-			}
+	err := storekit.Call(Panicked, func() error { send(); return nil })
+	if err == nil {
+		return
+	}
+	for _, q := range batch {
+		if q.cmd.Val() == "" {
+			q.cmd.SetErr(err)
 		}
-	}()
-	send()
+	}
 }

@@ -45,8 +45,8 @@ var table = []row{
 	{"guard/job", "guard fence retry internal/runs github.com/robfig/cron/v3", "a verb needs only the exported API of guard; the stored format is shared with OncePer"},
 	{"guard/redlock", "guard guard/internal/probe guard/internal/mirror fence internal/runs", "one store made of several"},
 	{"guard/memstore", "guard guard/internal/record guard/internal/probe guard/internal/mirror fence retry guard/internal/storekit" + system, "tests of users run with it and should build fast"},
-	{"guard/redisstore", "guard/internal/probe guard/internal/mirror guard fence guard/redisstore/internal/lane internal/runs" + goRedis, ""},
-	{"guard/redisstore/internal/lane", goRedis, ""},
+	{"guard/redisstore", "guard/internal/probe guard/internal/mirror guard fence guard/redisstore/internal/lane internal/runs guard/internal/storekit" + goRedis, ""},
+	{"guard/redisstore/internal/lane", "guard/internal/storekit" + goRedis, ""},
 	{"guard/pgstore", "guard guard/internal/probe fence internal/runs guard/internal/storekit guard/internal/safesql", "database/sql is the interface to every driver"},
 	{"guard/guardtest", "guard guard/job fence" + testify, "the one public package for test code"},
 
