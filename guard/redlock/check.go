@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/probe"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // checkLinger is how long Diagnose waits for the other nodes once a majority is fit, so that a
@@ -77,10 +78,16 @@ func (q *quorum) diagnoseNodes(ctx context.Context) (guard.Findings, int) {
 
 func (n *node) diagnose(ctx context.Context) (found guard.Findings) {
 	server := fmt.Sprint("node ", n.number)
-	if c, ok := guard.As[guard.Checker](n.Store); ok {
-		found, server = c.Diagnose(ctx), cmp.Or(c.Address(), server)
-	} else {
-		found = probe.Run(ctx, n.Store, probe.Options{})
+	err := storekit.Call(panicked, func() error {
+		if c, ok := guard.As[guard.Checker](n.Store); ok {
+			found, server = c.Diagnose(ctx), cmp.Or(c.Address(), server)
+		} else {
+			found = probe.Run(ctx, n.Store, probe.Options{})
+		}
+		return nil
+	})
+	if err != nil {
+		found = guard.Findings{{Topic: "connection", Text: "the node cannot be checked", Err: err}}
 	}
 	for i := range found {
 		f := &found[i]

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const (
@@ -69,9 +70,9 @@ func (n *node) sweep() {
 		n.mu.Unlock()
 
 		ctx, cancel := context.WithTimeoutCause(context.Background(), time.Second, errNodeLimit)
-		err := n.Store.Release(ctx, abandoned(next.left()))
+		err := storekit.Call(panicked, func() error { return n.Store.Release(ctx, abandoned(next.left())) })
 		cancel()
-		if err == nil || isLost(err) || permanent(err) || time.Now().After(next.until) {
+		if err == nil || isLost(err) || permanent(err) && !storekit.IsPanic(err) || time.Now().After(next.until) {
 			pause = 10 * time.Millisecond
 			n.mu.Lock()
 			n.answeredLocked()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // Inspect implements [guard.Inspector], as do List and Break, if all nodes do. It returns who
@@ -26,7 +27,10 @@ func (n *node) inspect(ctx context.Context, name string) reply {
 	var f found
 	i, err := part[guard.Inspector](n)
 	if err == nil {
-		f.states, _, err = i.Inspect(ctx, name)
+		err = storekit.Call(panicked, func() (err error) {
+			f.states, _, err = i.Inspect(ctx, name)
+			return err
+		})
 	}
 	return reply{found: &f, err: err}
 }
@@ -74,7 +78,7 @@ func eachName[T any](ctx context.Context, q *quorum, list func(T, func(string) b
 	for _, n := range q.nodes {
 		store, err := part[T](n)
 		if err == nil {
-			err = list(store, func(name string) bool {
+			err = listNode(store, list, func(name string) bool {
 				if !seen[name] {
 					var err error
 					more, err = visit(name)
@@ -93,6 +97,25 @@ func eachName[T any](ctx context.Context, q *quorum, list func(T, func(string) b
 	return v.failure(guard.Lease{}, len(q.nodes), q.need)
 }
 
+// listNode returns a panic of the node as an error. A panic of found is the caller's own, and goes on.
+func listNode[T any](store T, list func(T, func(string) bool) error, found func(string) bool) (err error) {
+	visiting := false
+	defer func() {
+		if visiting {
+			return
+		}
+		if p := recover(); p != nil {
+			err = storekit.Recovered(panicked, p)
+		}
+	}()
+	return list(store, func(name string) bool {
+		visiting = true
+		more := found(name)
+		visiting = false
+		return more
+	})
+}
+
 // Break ends the grant on all nodes that can be reached. A reader may be copying a cool-down
 // meanwhile, so Break asks again until a majority has nothing left to end. A copy that was begun
 // before that last pass would have been found by it, and a later one finds no majority to copy.
@@ -108,7 +131,7 @@ func (q *quorum) Break(ctx context.Context, name string, token fence.Token) erro
 		b := q.ask(ctx, guard.MaxTTL, func(ctx context.Context, n *node) reply {
 			i, err := part[guard.Inspector](n)
 			if err == nil {
-				err = i.Break(ctx, name, token)
+				err = storekit.Call(panicked, func() error { return i.Break(ctx, name, token) })
 			}
 			return reply{err: err}
 		})

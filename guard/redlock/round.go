@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // contendedFor is how long a name counts as contended after a refusal.
@@ -23,22 +24,19 @@ const contendedFor = time.Second
 type round struct {
 	n     uint64
 	floor fence.Token // highest mark that a refusal reported
-	until time.Time   // past what a late release of an earlier round could hit
 }
 
 // rivalry is what is kept of a name that others held a moment ago.
 type rivalry struct {
-	seen  map[*node]fence.Token // the holder's, by the node that told
-	free  []*node               // that granted it in the last round, in vain
-	until time.Time
+	seen map[*node]fence.Token // the holder's, by the node that told
+	free []*node               // that granted it in the last round, in vain
 }
 
 // rounds remembers rounds that failed.
 type rounds struct {
 	mu      sync.Mutex
-	byOwner map[string]*round
-	byName  map[string]*rivalry
-	sweep   int
+	byOwner storekit.Expiring[*round]
+	byName  storekit.Expiring[*rivalry]
 }
 
 // last returns an owner's last failed round, and who fights for the name; nil if
@@ -46,14 +44,12 @@ type rounds struct {
 func (rs *rounds) last(owner, name string) (last round, rivals *rivalry) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if len(rs.byOwner) == 0 {
-		return last, nil
-	}
-	if r := rs.byOwner[owner]; r != nil {
+	if r, _ := rs.byOwner.Get(owner); r != nil {
 		last = *r
 	}
-	if rivals = rs.byName[name]; rivals != nil && time.Now().After(rivals.until) {
-		rivals = nil
+	rivals, contended := rs.byName.Get(name)
+	if !contended {
+		return last, nil
 	}
 	return last, rivals
 }
@@ -78,7 +74,7 @@ func (rs *rounds) refused(owner string, r guard.Request, v *votes) {
 func (rs *rounds) settled(name string) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	delete(rs.byName, name)
+	rs.byName.Delete(name)
 }
 
 func (rs *rounds) heldLocked(at *round, name string, v *votes) {
@@ -86,8 +82,8 @@ func (rs *rounds) heldLocked(at *round, name string, v *votes) {
 	if len(v.held) == 0 {
 		return
 	}
-	next := &rivalry{seen: make(map[*node]fence.Token, len(v.held)), until: time.Now().Add(contendedFor)}
-	if old := rs.byName[name]; old != nil { // who was not asked is as before
+	next := &rivalry{seen: make(map[*node]fence.Token, len(v.held))}
+	if old, _ := rs.byName.Get(name); old != nil { // who was not asked is as before
 		maps.Copy(next.seen, old.seen)
 		next.free = old.free
 	}
@@ -100,25 +96,15 @@ func (rs *rounds) heldLocked(at *round, name string, v *votes) {
 			next.free = append(next.free, a.node)
 		}
 	}
-	rs.byName[name] = next
+	rs.byName.Put(name, next, contendedFor)
 }
 
 func (rs *rounds) roundLocked(owner string, r guard.Request) *round {
-	now := time.Now()
-	if len(rs.byOwner) >= rs.sweep {
-		maps.DeleteFunc(rs.byOwner, func(_ string, at *round) bool { return now.After(at.until) })
-		maps.DeleteFunc(rs.byName, func(_ string, at *rivalry) bool { return now.After(at.until) })
-		rs.sweep = 2*len(rs.byOwner) + 64
-	}
-	if rs.byOwner == nil {
-		rs.byOwner, rs.byName = map[string]*round{}, map[string]*rivalry{}
-	}
-	at := rs.byOwner[owner]
+	at, _ := rs.byOwner.Get(owner)
 	if at == nil {
 		at = &round{}
-		rs.byOwner[owner] = at
 	}
-	at.until = now.Add(r.TTL + cleanFor + time.Minute)
+	rs.byOwner.Put(owner, at, r.TTL+cleanFor+time.Minute) // That is past what a late release of an earlier round could hit.
 	return at
 }
 

@@ -43,7 +43,7 @@ var table = []row{
 	{"guard/kubestore", "guard guard/internal/cas guard/internal/record guard/internal/probe internal/kubeclient guard/internal/storekit", "net/http is the interface to client-go"},
 	{"internal/kubeclient", "", "kubestore and the command share it"},
 	{"guard/job", "guard fence retry internal/runs github.com/robfig/cron/v3", "a verb needs only the exported API of guard; the stored format is shared with OncePer"},
-	{"guard/redlock", "guard guard/internal/probe guard/internal/mirror fence internal/runs", "one store made of several"},
+	{"guard/redlock", "guard guard/internal/probe guard/internal/mirror fence internal/runs guard/internal/storekit", "one store made of several"},
 	{"guard/memstore", "guard guard/internal/record guard/internal/probe guard/internal/mirror fence retry guard/internal/storekit" + system, "tests of users run with it and should build fast"},
 	{"guard/redisstore", "guard/internal/probe guard/internal/mirror guard fence guard/redisstore/internal/lane internal/runs guard/internal/storekit" + goRedis, ""},
 	{"guard/redisstore/internal/lane", "guard/internal/storekit" + goRedis, ""},
