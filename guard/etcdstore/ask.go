@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const epochKey = root + "epoch"
@@ -37,7 +38,8 @@ func (s *Store) ask(ctx context.Context, when []clientv3.Cmp, look clientv3.Op, 
 		return answer{}, explain(ctx, ctx.Err())
 	}
 	always := []clientv3.Op{look, clientv3.OpGet(epochKey)}
-	send := func(ctx context.Context) (*clientv3.TxnResponse, error) {
+	send := func(ctx context.Context) (_ *clientv3.TxnResponse, err error) {
+		defer storekit.Recover(panicked, &err)
 		return s.client.Txn(ctx).If(when...).Then(append(changes, always...)...).Else(always...).Commit()
 	}
 	var res *clientv3.TxnResponse
@@ -62,14 +64,15 @@ func (s *Store) ask(ctx context.Context, when []clientv3.Cmp, look clientv3.Op, 
 		}
 	}
 	if a.epoch, err = strconv.ParseInt(string(epoch[0].Value), 10, 64); err != nil {
-		return answer{}, &refusedError{fmt.Errorf("etcdstore: another program has written the key %s: %w", epochKey, err)}
+		return answer{}, storekit.Permanent(fmt.Errorf("etcdstore: another program has written the key %s: %w", epochKey, err))
 	}
 	return a, nil
 }
 
 // begin makes the token of this revision the time in µs, unless tokens have a start. So storage that has
 // seen the tokens of another store, or of a cluster that lost its data, accepts the new ones.
-func (s *Store) begin(ctx context.Context, revision int64) ([]*mvccpb.KeyValue, error) {
+func (s *Store) begin(ctx context.Context, revision int64) (_ []*mvccpb.KeyValue, err error) {
+	defer storekit.Recover(panicked, &err)
 	epoch := strconv.FormatInt(time.Now().UnixMicro()-revision*guard.TokensPerGrant, 10)
 	get := clientv3.OpGet(epochKey)
 	res, err := s.client.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(epochKey), "=", 0)).

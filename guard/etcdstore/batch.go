@@ -11,6 +11,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const (
@@ -74,7 +76,8 @@ func (w *batcher) commit(ctx context.Context, kv clientv3.KV, name string, txn c
 	return nil, b.err
 }
 
-func commitAlone(ctx context.Context, kv clientv3.KV, txn clientv3.Op) (*clientv3.TxnResponse, error) {
+func commitAlone(ctx context.Context, kv clientv3.KV, txn clientv3.Op) (_ *clientv3.TxnResponse, err error) {
+	defer storekit.Recover(panicked, &err)
 	when, then, otherwise := txn.Txn()
 	return kv.Txn(ctx).If(when...).Then(then...).Else(otherwise...).Commit()
 }
@@ -124,8 +127,8 @@ func (w *batcher) send(ctx context.Context, kv clientv3.KV, b *batch) {
 	}
 	defer w.landed()
 	defer close(b.done)
-	defer containPanic(&b.err)
-	ctx, cancel := limit(ctx)
+	defer storekit.Recover(panicked, &b.err)
+	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	// Older servers do not authorize nested transactions. They do check the branch that never runs.
 	rights := make([]clientv3.Op, len(b.names))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/probe"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 var _ guard.Checker = (*Store)(nil)
@@ -53,7 +54,7 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	if found.Err() != nil {
 		return found
 	}
-	ctx, cancel := limit(ctx)
+	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	for _, c := range []struct {
 		topic, subject string
@@ -87,7 +88,11 @@ func (s *Store) unreachable(ctx context.Context) guard.Findings {
 	var all sync.WaitGroup
 	for i, e := range endpoints {
 		all.Go(func() {
-			if _, err := s.client.Status(ctx, e); err != nil && !errors.Is(err, rpctypes.ErrPermissionDenied) {
+			err := storekit.Call(panicked, func() error {
+				_, err := s.client.Status(ctx, e)
+				return err
+			})
+			if err != nil && !errors.Is(err, rpctypes.ErrPermissionDenied) {
 				found[i] = guard.Finding{
 					Server: withoutUser(e), Topic: "connection", Text: "the endpoint does not answer", Advice: "start this member, or correct its address",
 				}

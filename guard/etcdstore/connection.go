@@ -9,6 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
+
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // connectionError says why the client is connected to no node.
@@ -34,7 +36,10 @@ func (s *Store) disconnected(ctx context.Context) *connectionError {
 	// In this state gRPC sends nothing, and returns the error of its last attempt to connect.
 	local, cancel := context.WithTimeout(context.WithoutCancel(ctx), silence)
 	defer cancel()
-	_, err := etcdserverpb.NewMaintenanceClient(conn).Status(local, &etcdserverpb.StatusRequest{}, grpc.WaitForReady(false))
+	err := storekit.Call(panicked, func() error {
+		_, err := etcdserverpb.NewMaintenanceClient(conn).Status(local, &etcdserverpb.StatusRequest{}, grpc.WaitForReady(false))
+		return err
+	})
 	if status.Code(err) != codes.Unavailable {
 		return nil
 	}

@@ -11,16 +11,11 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
-// answerIn is how long a call may take if the caller sets no limit.
-const answerIn = 10 * time.Second
-
-var errSilent = errors.New("no answer within 10s")
-
-func limit(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, answerIn, errSilent)
-}
+// panicked begins the error for a panic of the client, or of an interceptor or wrapper of the user's.
+const panicked = "etcdstore: the client panicked"
 
 // silence is how long a node may take to answer before another one is asked, which then has twice the time.
 const silence = 200 * time.Millisecond
@@ -34,7 +29,11 @@ func repeat[T any](ctx context.Context, s *Store, ask func(context.Context) (T, 
 	for limit := first; ; limit *= 2 {
 		sent := time.Now()
 		one, cancel := context.WithTimeout(ctx, limit)
-		answer, err := ask(one)
+		var answer T
+		err := storekit.Call(panicked, func() (err error) {
+			answer, err = ask(one)
+			return err
+		})
 		silent := err != nil && one.Err() != nil
 		cancel()
 		if err == nil {
@@ -67,35 +66,9 @@ func explain(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		err = context.Cause(ctx)
 	case strings.Contains(err.Error(), "unknown service etcdserverpb."):
-		return &refusedError{fmt.Errorf("etcdstore: the server is not etcd: %w", err)}
+		return storekit.Permanent(fmt.Errorf("etcdstore: the server is not etcd: %w", err))
 	case isDown && down.permanent, slices.ContainsFunc(lasting, func(e error) bool { return errors.Is(err, e) }):
-		return &refusedError{err}
+		return storekit.Permanent(err)
 	}
 	return fmt.Errorf("%w: %w", guard.ErrUnavailable, err)
-}
-
-// refusedError is a [guard.ErrUnavailable] that lasts until somebody acts.
-type refusedError struct{ error }
-
-func (refusedError) Is(target error) bool { return target == guard.ErrUnavailable }
-func (e refusedError) Unwrap() error      { return e.error }
-
-// Permanent tells package guard that asking again is of no use.
-func (refusedError) Permanent() bool { return true }
-
-// mendable takes that from the error of a release: the server may accept the password, or give the
-// right, a moment later.
-func mendable(err error) error {
-	if refusal, ok := errors.AsType[*refusedError](err); ok {
-		return fmt.Errorf("%w: %w", guard.ErrUnavailable, refusal.error)
-	}
-	return err
-}
-
-// containPanic is deferred on the store's own goroutines, where a panic of the user's interceptor
-// would end the process.
-func containPanic(err *error) {
-	if p := recover(); p != nil {
-		*err = &refusedError{fmt.Errorf("etcdstore: the client panicked: %v", p)}
-	}
 }

@@ -3,6 +3,7 @@ package etcdstore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // Store keeps locks in one etcd cluster. All methods may be called concurrently.
@@ -27,9 +29,10 @@ type Store struct {
 
 	mu      sync.Mutex
 	places  map[string]*place  // by owner
-	gone    map[string]bool    // owners that were abandoned a moment ago
 	idle    map[int64][]*lease // leases without a key, by seconds; the last one was used last
 	readers map[string]*reader // by name, while shared requests read it
+
+	gone storekit.Expiring[struct{}] // owners that were abandoned a moment ago; it changes only under mu
 }
 
 // New returns a Store on client. It sends nothing yet. Close the Guard before the client: it releases
@@ -37,14 +40,14 @@ type Store struct {
 func New(client *clientv3.Client) *Store {
 	return &Store{
 		client: client, streams: newStreams(),
-		places: map[string]*place{}, gone: map[string]bool{}, idle: map[int64][]*lease{}, readers: map[string]*reader{},
+		places: map[string]*place{}, idle: map[int64][]*lease{}, readers: map[string]*reader{},
 	}
 }
 
 func validate(r guard.Request) error {
-	switch {
-	case r.Name == "" || r.Owner == "" || r.TTL < time.Millisecond:
-		return fmt.Errorf("%w: a request needs a name, an owner and a TTL", guard.ErrInvalid)
+	switch err := storekit.Validate(r); {
+	case err != nil:
+		return err
 	case r.Floor > 0 && int64(r.Floor) > time.Now().Add(time.Hour).UnixMicro():
 		return fmt.Errorf("%w: floor %d is more than 1h ahead", guard.ErrInvalid, r.Floor)
 	case r.Grace:
@@ -59,10 +62,13 @@ func (s *Store) Acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 	if err := validate(r); err != nil {
 		return guard.Lease{}, err
 	}
-	ctx, cancel := limit(ctx)
+	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	sent := time.Now()
 	p, now, err := s.lookOrTake(ctx, r, s.find(r.Owner))
+	if p == nil && errors.Is(err, guard.ErrUnavailable) { // An owner gets its place before its key is sent.
+		return guard.Lease{}, storekit.NeverSent(err)
+	}
 	if err != nil {
 		return guard.Lease{}, err
 	}
@@ -100,7 +106,7 @@ func (s *Store) decide(ctx context.Context, r guard.Request, p *place, now view,
 	}
 	held := &guard.HeldError{State: holder}
 	switch {
-	case p == nil && s.abandoned(r.Owner):
+	case p == nil && s.gone.Has(r.Owner):
 		return guard.Lease{}, lost(guard.Lease{Request: r}, guard.LostGone)
 	case now.holds(p):
 		if !now.rest.Reserved || !p.shared && now.rest.Token == now.line[0].token {
@@ -148,7 +154,7 @@ func (s *Store) granted(ctx context.Context, r guard.Request, p *place, now view
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !now.holds(p) || s.gone[r.Owner] { // it came too late, or was abandoned meanwhile
+	if !now.holds(p) || s.gone.Has(r.Owner) { // it came too late, or was abandoned meanwhile
 		return guard.Lease{}, lost(guard.Lease{Request: r}, guard.LostGone)
 	}
 	g := &grant{entry: now.line[now.index(p)], name: r.Name}
@@ -164,7 +170,7 @@ func (s *Store) granted(ctx context.Context, r guard.Request, p *place, now view
 
 // Release implements [guard.Store].
 func (s *Store) Release(ctx context.Context, l guard.Lease) error {
-	ctx, cancel := limit(ctx)
+	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	if l.Token == 0 {
 		return s.abandon(ctx, l.Owner)
@@ -173,7 +179,7 @@ func (s *Store) Release(ctx context.Context, l guard.Lease) error {
 	if g == nil {
 		now, _, err := s.do(ctx, l.Name, nil)
 		if err != nil {
-			return mendable(err)
+			return storekit.ForRelease(err)
 		}
 		return now.lost(l)
 	}
@@ -181,13 +187,13 @@ func (s *Store) Release(ctx context.Context, l guard.Lease) error {
 	if l.Rest > 0 {
 		put, err := s.putRest(ctx, g, rest{Until: time.Now().Add(l.Rest), Value: l.Value})
 		if err != nil {
-			return mendable(err)
+			return storekit.ForRelease(err)
 		}
 		changes = []clientv3.Op{put}
 	}
 	now, stood, err := s.leave(ctx, l.Owner, p, changes...)
 	if err != nil || stood {
-		return mendable(err)
+		return storekit.ForRelease(err)
 	}
 	return now.lost(l)
 }

@@ -24,7 +24,7 @@ func (s *Store) expiryFor(ctx context.Context, old expiry, d time.Duration) (exp
 	}
 	seconds := inSeconds(d) + 1
 	ends := time.Now().Round(0).Add(time.Duration(seconds) * time.Second)
-	granted, err := s.client.Grant(ctx, seconds)
+	granted, err := s.grantLease(ctx, seconds)
 	if err != nil {
 		return expiry{}, explain(ctx, err)
 	}
@@ -35,7 +35,7 @@ func (s *Store) expiryFor(ctx context.Context, old expiry, d time.Duration) (exp
 func (s *Store) revokeUnused(ctx context.Context, all []expiry, inUse clientv3.LeaseID) {
 	for _, e := range all {
 		if e.id != inUse && time.Now().Before(e.ends) {
-			_, _ = s.client.Revoke(ctx, e.id)
+			_ = s.revoke(ctx, &lease{id: e.id})
 		}
 	}
 }

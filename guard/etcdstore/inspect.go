@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 var _ guard.Inspector = (*Store)(nil)
@@ -15,7 +16,7 @@ var _ guard.Inspector = (*Store)(nil)
 // Inspect implements [guard.Inspector]. RetryIn is the whole TTL of a lease, since etcd renews it
 // without a trace, or what is left of a longer reservation.
 func (s *Store) Inspect(ctx context.Context, name string) (holders, line []guard.State, err error) {
-	ctx, cancel := limit(ctx)
+	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	now, _, err := s.do(ctx, name, nil)
 	if err != nil {
@@ -70,7 +71,7 @@ func (s *Store) List(ctx context.Context, each func(guard.State) bool) error {
 
 // page returns the next keys that have prefix.
 func (s *Store) page(ctx context.Context, prefix, from string, size int64, opts ...clientv3.OpOption) (answer, error) {
-	ctx, cancel := limit(ctx)
+	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	opts = append(opts, clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)), clientv3.WithLimit(size))
 	return s.ask(ctx, nil, clientv3.OpGet(from, opts...))
@@ -78,7 +79,7 @@ func (s *Store) page(ctx context.Context, prefix, from string, size int64, opts 
 
 // Break implements [guard.Inspector].
 func (s *Store) Break(ctx context.Context, name string, token fence.Token) error {
-	ctx, cancel := limit(ctx)
+	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	now, _, err := s.do(ctx, name, nil)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
@@ -54,7 +55,7 @@ func noJob(key []byte) clientv3.Cmp {
 
 // possibleJobs reads those of keys that are not marked as NoJob. The keys are in order and below end.
 func (s *Store) possibleJobs(ctx context.Context, keys []*mvccpb.KeyValue, end string) (found []*mvccpb.KeyValue, err error) {
-	ctx, cancel := limit(ctx)
+	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	// One comparison rules out most ranges. Nested transactions repeat each name twice, and etcd
 	// writes them to its log even if they only read.

@@ -8,6 +8,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // lease is one of etcd's. It serves one owner after the other, so that a lock costs two writes and
@@ -42,11 +44,16 @@ func (s *Store) lease(ctx context.Context, seconds int64) (*lease, error) {
 		s.mu.Unlock()
 	}
 	sent := time.Now()
-	granted, err := s.client.Grant(ctx, seconds)
+	granted, err := s.grantLease(ctx, seconds)
 	if err != nil {
 		return nil, explain(ctx, err)
 	}
 	return &lease{granted.ID, seconds, sent, granted.GetRaftTerm()}, nil
+}
+
+func (s *Store) grantLease(ctx context.Context, seconds int64) (_ *clientv3.LeaseGrantResponse, err error) {
+	defer storekit.Recover(panicked, &err)
+	return s.client.Grant(ctx, seconds)
 }
 
 // inSeconds rounds up: etcd counts whole seconds.
@@ -92,7 +99,10 @@ func (s *Store) spare(l *lease) {
 
 // revoke ends l and deletes its key.
 func (s *Store) revoke(ctx context.Context, l *lease) error {
-	_, err := s.client.Revoke(ctx, l.id)
+	err := storekit.Call(panicked, func() error {
+		_, err := s.client.Revoke(ctx, l.id)
+		return err
+	})
 	if errors.Is(err, rpctypes.ErrLeaseNotFound) {
 		return nil
 	}

@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // completeLegacy asks etcd for what OncePer needs to know about a run of release a32893e, whose keys
 // lack the time of the grant. It sends nothing for keys of later releases.
-func (s *Store) completeLegacy(ctx context.Context, now view, held *guard.State, queued bool) error {
+func (s *Store) completeLegacy(ctx context.Context, now view, held *guard.State, queued bool) (err error) {
+	defer storekit.Recover(panicked, &err)
 	switch {
 	case held.Age > 0 || held.Value != "":
 	case held.Rests:

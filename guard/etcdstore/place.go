@@ -80,17 +80,11 @@ func (s *Store) forget(owner string) {
 	delete(s.places, owner)
 }
 
-func (s *Store) abandoned(owner string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.gone[owner]
-}
-
 // enter makes p the owner's place, unless the owner was abandoned.
 func (s *Store) enter(owner string, p *place) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.gone[owner] {
+	if s.gone.Has(owner) {
 		return false
 	}
 	s.places[owner] = p
@@ -179,14 +173,7 @@ func (p *place) unreserve() []clientv3.Op {
 // abandon ends all that the owner has or may still get. Without its lease a late request fails.
 func (s *Store) abandon(ctx context.Context, owner string) error {
 	s.mu.Lock()
-	if !s.gone[owner] {
-		s.gone[owner] = true
-		time.AfterFunc(lateFor, func() {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			delete(s.gone, owner)
-		})
-	}
+	s.gone.Put(owner, struct{}{}, lateFor)
 	s.mu.Unlock()
 	p := s.find(owner)
 	if p == nil {

@@ -8,6 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // Renew implements [guard.Store]. If l.TTL is longer than the one that was asked for first, the name
@@ -15,7 +16,7 @@ import (
 // outage. The end of a reservation goes by the clocks of the processes. A shared holder gets a
 // longer etcd lease instead, and its Waiters stays as it was at the grant.
 func (s *Store) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
-	ctx, cancel := limit(ctx)
+	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	p, g := s.grantOf(l)
 	if g == nil {

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
@@ -62,7 +63,7 @@ func (s *Store) readSaved(ctx context.Context, name string, when []clientv3.Cmp)
 
 // Save implements [guard.Saver]. As with Renew, l must be a lease that this Store has granted.
 func (s *Store) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.Version, error) {
-	ctx, cancel := limit(ctx)
+	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	_, g := s.grantOf(l)
 	if g == nil || g.Places > 0 {
@@ -124,7 +125,7 @@ func (s *Store) replace(ctx context.Context, g *grant, proof []clientv3.Cmp, old
 
 // Load implements [guard.Saver] by a linearizable read. etcd has no clock, so Time is zero.
 func (s *Store) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) {
-	ctx, cancel := limit(ctx)
+	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	v, _, err := s.readSaved(ctx, l.Name, nil)
 	return v.current(), err

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // An acquisition reads first, since a refusal then costs no write to disk, and a read can be
@@ -67,8 +68,7 @@ func (s *Store) takeUnseen(ctx context.Context, r guard.Request, epoch int64) (*
 	}
 	s.forget(r.Owner)
 	go func() { // Without its lease the write fails if it still arrives.
-		defer containPanic(new(error))
-		ctx, cancel := limit(context.WithoutCancel(ctx))
+		ctx, cancel := storekit.Limit(context.WithoutCancel(ctx))
 		defer cancel()
 		_, _ = repeat(ctx, s, func(ctx context.Context) (bool, error) { return true, s.revoke(ctx, p.lease) })
 	}()

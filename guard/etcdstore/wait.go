@@ -7,6 +7,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // claim is how long an owner may take to ask again once it was called. Then it is the next one's turn.
@@ -83,7 +85,7 @@ func (s *Store) drop(ctx context.Context, owner string, p *place) {
 	delete(s.places, owner)
 	s.mu.Unlock()
 	defer p.asked() // ends the watch
-	ctx, cancel := limit(ctx)
+	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	_ = s.end(ctx, p) // else its lease runs out
 }

@@ -10,6 +10,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // A stream gets new watches for at least minStreamAge, which limits password checks while watches fail,
@@ -33,11 +35,11 @@ type watches struct {
 }
 
 // await returns nil after the first response to a watch, or if its revision has been compacted.
-func (w *watches) await(ctx context.Context, c *clientv3.Client, key string, opts ...clientv3.OpOption) error {
+func (w *watches) await(ctx context.Context, c *clientv3.Client, key string, opts ...clientv3.OpOption) (err error) {
+	defer storekit.Recover(panicked, &err)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var id string
-	var err error
 	for range 2 {
 		id = w.stream(c, id)
 		res, open := <-c.Watch(onStream(ctx, id), key, opts...)
@@ -67,6 +69,7 @@ func (w *watches) stream(c *clientv3.Client, failed string) string {
 
 // keepOpen saves the logins between waits by watching a key that is never written.
 func keepOpen(c *clientv3.Client, id string) {
+	defer storekit.Recover(panicked, new(error))
 	ctx, cancel := context.WithTimeout(context.Background(), maxStreamAge)
 	defer cancel()
 	<-c.Watch(onStream(ctx, id), root)
