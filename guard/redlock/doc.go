@@ -1,0 +1,32 @@
+// Package redlock makes one lock of several independent Redis servers: Redlock, with
+// fencing tokens.
+//
+// # Data that outlives a lease
+//
+// The restart grace protects leases only. Saved values, cool-downs and the results of
+// [guard.Remember] are written to all nodes, count once a majority has them, and are copied to the
+// nodes that lack them whenever they are read. For that, the other nodes get 250 ms more than the
+// majority; one that misses this is not waited for until it answers again.
+//
+//   - Without data loss, saved values stay readable and cool-downs stay in force with any minority
+//     of unreachable nodes.
+//   - A result is returned only if a majority of all nodes answers with it. If fewer do, and the
+//     name cannot be granted without the unreachable nodes, only these can tell a valid result from
+//     one that was dropped or never confirmed. Remember then returns [guard.ErrUnavailable] without
+//     running its function, until they are back or the result has expired.
+//   - A saved value survives as long as one node that has it answers each read in time. If all
+//     that have it are empty or unreachable, a read returns an older value or none.
+//   - A cool-down or a result survives as long as a majority has it. Nodes of redisstore and
+//     memstore get it back from the first call for its name after their restart grace.
+//   - The reservation of a running [guard.OncePer] is on every node that answers in time before
+//     the job begins. It is repaired by its runner's renewals, so not after the runner has died.
+//     The runner relies on it for redisstore.MaxTTL at a time: a longer outage of the majority
+//     cancels the job.
+//
+// So a rolling restart of nodes without persistence loses what nobody reads between the restarts.
+// Give the nodes an append-only file if that matters.
+//
+// A [guard.Save] that failed may have reached some nodes. Readers may get its value until the next
+// holder has loaded or saved. A node that is unreachable from then until 15 minutes after the
+// newer value has expired or was deleted can bring it back.
+package redlock
