@@ -61,24 +61,21 @@ func serve(t *testing.T) {
 
 // prepare starts what all plays on a ground share, and returns what plays there.
 func prepare(t *testing.T, on Ground) func(*Play) *game {
+	open := openRedis
 	switch on {
 	case Memory:
 		return func(p *Play) *game { return playMemory(t, p) }
 	case Postgres:
-		s := startPostgres(t)
-		return func(p *Play) *game { return playReal(p, s.begin) }
+		open = startPostgres(t).begin
 	case Etcd:
-		s := startEtcd(t)
-		return func(p *Play) *game { return playReal(p, s.begin) }
+		open = startEtcd(t).begin
 	case MySQL, MariaDB:
-		s := startMySQL(t, on)
-		return func(p *Play) *game { return playReal(p, s.begin) }
+		open = startMySQL(t, on).begin
 	case Kubernetes:
-		s := startKubernetes(t)
-		return func(p *Play) *game { return playReal(p, s.begin) }
+		open = startKubernetes(t).begin
 	case Redis:
 	}
-	return func(p *Play) *game { return playReal(p, openRedis) }
+	return func(p *Play) *game { return playReal(p, open) }
 }
 
 // playReal plays p on real servers. What open starts ends with the play.

@@ -60,7 +60,7 @@ func (s *etcdServer) begin(t *tb.T, _ *Play) ground {
 	if _, err := s.admin.Delete(ctx, "holdfast/", clientv3.WithPrefix()); err != nil {
 		t.Fatal(err)
 	}
-	return &etcdGround{s, remote{tb: t, daemon: s}}
+	return &etcdGround{s, remote{tb: t, faults: faultsOf(s)}}
 }
 
 // etcdGround is what a play has of the server.

@@ -21,7 +21,7 @@ func (s apiServer) begin(t *tb.T, _ *Play) ground {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &kubernetes{remote{tb: t, daemon: s}, s, namespace}
+	return &kubernetes{remote{tb: t, faults: faultsOf(s)}, s, namespace}
 }
 
 // kubernetes is the ground of one play.

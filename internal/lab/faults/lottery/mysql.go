@@ -17,7 +17,6 @@ import (
 	"github.com/holdfast-go/holdfast/guard/mysqlstore"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/tb"
-	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 )
 
@@ -51,7 +50,7 @@ func startMySQL(t *testing.T, on Ground) *mysqlServer {
 // begin gives a play its own database, which no late request of an earlier play can reach.
 func (s *mysqlServer) begin(t *tb.T, _ *Play) ground {
 	s.plays++
-	m := &mysql{remote: remote{tb: t, daemon: s}, address: s.Addr(), database: fmt.Sprint("play", s.plays)}
+	m := &mysql{remote: remote{tb: t, faults: faultsOf(s)}, address: s.Addr(), database: fmt.Sprint("play", s.plays)}
 	var err error
 	if m.admin, err = sql.Open("mysql", s.DSN()+"?multiStatements=true"); err != nil {
 		t.Fatal(err)
@@ -64,13 +63,11 @@ func (s *mysqlServer) begin(t *tb.T, _ *Play) ground {
 	if err := m.exec(mysqlstore.Schema()); err != nil {
 		t.Fatal(err)
 	}
-	m.more = map[world.Fault]func(time.Duration) error{
-		Killed:    func(time.Duration) error { return m.killConnections() },
-		Migration: func(time.Duration) error { return m.exec(mysqlstore.Schema()) },
-		OldSnapshot: func(lasts time.Duration) error {
-			return m.exec(fmt.Sprintf("BEGIN; SELECT COUNT(*) FROM holdfast; DO SLEEP(%f); ROLLBACK", lasts.Seconds()))
-		},
-	}
+	m.faults[Killed] = instant(m.killConnections)
+	m.faults[Migration] = instant(func() error { return m.exec(mysqlstore.Schema()) })
+	m.faults[OldSnapshot] = lasting(func(lasts time.Duration) error {
+		return m.exec(fmt.Sprintf("BEGIN; SELECT COUNT(*) FROM holdfast; DO SLEEP(%f); ROLLBACK", lasts.Seconds()))
+	})
 	return m
 }
 

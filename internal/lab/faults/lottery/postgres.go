@@ -19,9 +19,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/tb"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
-	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
-	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
 // postgresServer serves all plays of a process, one after the other: starting one takes
@@ -61,7 +59,13 @@ func (s *postgresServer) begin(t *tb.T, _ *Play) ground {
 			t.Fatal(err)
 		}
 	}
-	return &database{postgresServer: s, tb: t}
+	return &database{s, remote{tb: t, faults: map[world.Fault]serverFault{
+		world.Freeze: lasting(s.freeze),
+		Crash:        instant(s.crash),
+		Terminated:   s.terminateGuards,
+		OldSnapshot:  lasting(s.look),
+		Migration:    instant(s.migrate),
+	}}}
 }
 
 // terminate is followed by a pattern. It returns once their connections are gone.
@@ -70,22 +74,16 @@ const terminate = "SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity
 // database is what a play has of the server.
 type database struct {
 	*postgresServer
-
-	tb    testing.TB
-	links []*link.Link // of each Guard
-	one   sync.Mutex   // the server has one trouble at a time
-
-	answers answers
+	remote
 }
 
 func (d *database) open(i int, s Settings) (guard.Store, func(context.Context), error) {
-	via := link.Start(d.tb, d.url.Host)
-	d.links = append(d.links, via)
-	driver, dsn := s.Session.at(via.Addr(), d.url.Path, fmt.Sprint("guard", i))
+	via := d.link(d.url.Host)
+	driver, dsn := s.Session.at(via, d.url.Path, fmt.Sprint("guard", i))
 	var opts []pgstore.Option
 	if s.Session.Listens {
 		own := Session{Few: s.Session.Few}
-		_, dsn := own.at(via.Addr(), d.url.Path, fmt.Sprint("guard", i))
+		_, dsn := own.at(via, d.url.Path, fmt.Sprint("guard", i))
 		opts = append(opts, pgstore.Listen(listen(dsn)))
 	}
 	store, err := pgstore.Open(driver, dsn, opts...)
@@ -93,13 +91,7 @@ func (d *database) open(i int, s Settings) (guard.Store, func(context.Context), 
 		return nil, nil, err
 	}
 	d.tb.Cleanup(func() { _ = store.Close() })
-	timed := guard.Stack(store, d.answers.layer)
-	connect(timed)
-	return timed, func(context.Context) {}, nil
-}
-
-func (d *database) paused(since time.Time) time.Duration {
-	return redistest.Paused(since) + 2*d.answers.slowest()
+	return d.opened(store)
 }
 
 // connect lets a store open its first connections. On a busy machine all calls of a play
@@ -118,46 +110,21 @@ func connect(store guard.Store) {
 	all.Wait()
 }
 
-func (d *database) heal() {
-	for _, l := range d.links {
-		l.Pass()
-	}
+// terminateGuards ends the connections of one Guard, or of all.
+func (s *postgresServer) terminateGuards(r *randv2.Rand, to int, _ time.Duration) (whose string, err error) {
+	whose = draw.Pick(r, "guard%", fmt.Sprint("guard", to))
+	_, err = s.admin.Exec(terminate + "'" + whose + "'")
+	return whose, err
 }
 
-func (d *database) happen(ctx context.Context, r *randv2.Rand, f world.Fault, to int) (did string, err error) {
-	const ttl = time.Second
-	lasts := world.Lasts(r, ttl)
-	did = fmt.Sprintf("for %v", lasts.Round(time.Millisecond))
-	switch f {
-	case world.Latency, world.Partition, world.Requests, world.Replies, world.Reset, world.Refuse:
-		return fmt.Sprintf("guard %d %s", to, did), world.Disturb(r, d.links[to:to+1], f, lasts, ttl/8)
-	}
-	d.one.Lock()
-	defer d.one.Unlock()
-	if ctx.Err() != nil {
-		return "not any more", nil
-	}
-	switch f {
-	case world.Freeze:
-		return did, d.freeze(lasts)
-	case Crash:
-		return "", d.crash()
-	case Terminated:
-		whose := draw.Pick(r, "guard%", fmt.Sprint("guard", to))
-		_, err = d.admin.Exec(terminate + "'" + whose + "'")
-		return whose, err
-	case OldSnapshot:
-		return did, d.look(lasts)
-	case Migration:
-		_, err = d.admin.Exec(pgstore.Schema())
-		return "", err
-	}
-	return "", fmt.Errorf("lottery: %q is no fault of PostgreSQL", f)
+func (s *postgresServer) migrate() error {
+	_, err := s.admin.Exec(pgstore.Schema())
+	return err
 }
 
 // look keeps a transaction open that has seen the table.
-func (d *database) look(lasts time.Duration) error {
-	tx, err := d.admin.BeginTx(context.Background(), &sql.TxOptions{Isolation: sql.LevelRepeatableRead})
+func (s *postgresServer) look(lasts time.Duration) error {
+	tx, err := s.admin.BeginTx(context.Background(), &sql.TxOptions{Isolation: sql.LevelRepeatableRead})
 	if err != nil {
 		return err
 	}

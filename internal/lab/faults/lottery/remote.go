@@ -21,11 +21,40 @@ type daemon interface {
 	Thaw() error
 }
 
-// remote is a ground without its open method: a daemon that each Guard reaches through a proxy.
+// serverFault lets a fault happen to the server, and returns what it did. It is given the Guard
+// and the duration that were drawn for it.
+type serverFault func(r *rand.Rand, to int, lasts time.Duration) (did string, err error)
+
+// instant is a fault that has no duration.
+func instant(do func() error) serverFault {
+	return func(*rand.Rand, int, time.Duration) (string, error) { return "", do() }
+}
+
+// lasting is a fault that goes on for the duration that was drawn.
+func lasting(do func(lasts time.Duration) error) serverFault {
+	return func(_ *rand.Rand, _ int, lasts time.Duration) (string, error) {
+		return fmt.Sprintf("for %v", lasts.Round(time.Millisecond)), do(lasts)
+	}
+}
+
+// faultsOf returns the faults that every daemon has.
+func faultsOf(d daemon) map[world.Fault]serverFault {
+	return map[world.Fault]serverFault{
+		Crash: instant(d.Restart),
+		world.Freeze: lasting(func(lasts time.Duration) error {
+			if err := d.Freeze(); err != nil {
+				return err
+			}
+			time.Sleep(lasts)
+			return d.Thaw()
+		}),
+	}
+}
+
+// remote is a ground without its open method: a server that each Guard reaches through a proxy.
 type remote struct {
 	tb     testing.TB
-	daemon daemon
-	more   map[world.Fault]func(lasts time.Duration) error // faults that only this kind of server has
+	faults map[world.Fault]serverFault // All others happen to a link.
 
 	links   []*link.Link // of each Guard
 	one     sync.Mutex   // The server has one fault at a time.
@@ -59,29 +88,20 @@ func (m *remote) heal() {
 func (m *remote) happen(ctx context.Context, r *rand.Rand, f world.Fault, to int) (did string, err error) {
 	const ttl = time.Second
 	lasts := world.Lasts(r, ttl)
-	did = fmt.Sprintf("for %v", lasts.Round(time.Millisecond))
 	switch {
 	case f == Dies:
 		// A link that was only blocked would open again at the end of another fault.
 		m.links[to].Retarget(link.NoServer)
 		m.links[to].Reset()
 		return fmt.Sprint("guard ", to), nil
-	case f != world.Freeze && f != Crash && m.more[f] == nil:
-		return fmt.Sprintf("guard %d %s", to, did), world.Disturb(r, m.links[to:to+1], f, lasts, ttl/8)
+	case m.faults[f] == nil:
+		did = fmt.Sprintf("guard %d for %v", to, lasts.Round(time.Millisecond))
+		return did, world.Disturb(r, m.links[to:to+1], f, lasts, ttl/8)
 	}
 	m.one.Lock()
 	defer m.one.Unlock()
-	switch {
-	case ctx.Err() != nil:
+	if ctx.Err() != nil {
 		return "not any more", nil
-	case f == Crash:
-		return "", m.daemon.Restart()
-	case f != world.Freeze:
-		return "", m.more[f](lasts)
 	}
-	if err := m.daemon.Freeze(); err != nil {
-		return "", err
-	}
-	time.Sleep(lasts)
-	return did, m.daemon.Thaw()
+	return m.faults[f](r, to, lasts)
 }
