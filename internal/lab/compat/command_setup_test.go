@@ -1,20 +1,18 @@
 package compat_test
 
 import (
-	"database/sql"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 )
 
 func TestCommandGuidesThePostgresSetup(t *testing.T) {
 	url := startPostgres(t).address
 	env := append(fullCommand(t), "HOLDFAST_STORE="+url)
-	db, err := sql.Open("pgx", url)
-	require.NoError(t, err)
-	defer db.Close()
+	db := sqltest.Open(t, "pgx", url)
 	runCase(t, env, "holdfast check | grep -c 'schema --apply'", []string{"1"}, 1)
 	runCase(t, env, "{ holdfast ls || holdfast run a -- true; } 2>&1 | grep -c 'schema --apply'", []string{"2"}, 69)
 	runCase(t, env, "holdfast schema --apply && holdfast schema --apply", nil, 0)

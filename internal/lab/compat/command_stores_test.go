@@ -26,13 +26,13 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/etcdstore"
 	"github.com/holdfast-go/holdfast/guard/kubestore"
-	"github.com/holdfast-go/holdfast/guard/mysqlstore"
 	"github.com/holdfast-go/holdfast/guard/pgstore"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/guard/redlock"
 	"github.com/holdfast-go/holdfast/internal/testenv/kubeserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 	"github.com/holdfast-go/holdfast/middleware/lockpage"
 )
 
@@ -90,17 +90,11 @@ var commandStores = map[string]func(*testing.T) (guard.Store, string){
 	},
 	"postgres": func(t *testing.T) (guard.Store, string) {
 		url := startPostgres(t).address
-		s, err := pgstore.Open("pgx", url, pgstore.InSchema("locks"))
-		require.NoError(t, err)
-		t.Cleanup(func() { s.Close() })
-		return s, "--schema locks --store " + url
+		return sqltest.PostgresStore(t, url, pgstore.InSchema("locks")), "--schema locks --store " + url
 	},
 	"mysql": func(t *testing.T) (guard.Store, string) {
 		server := mysqlserver.Use(t, mysqlserver.MariaDB)
-		s, err := mysqlstore.Open("mysql", server.DSN())
-		require.NoError(t, err)
-		t.Cleanup(func() { s.Close() })
-		return s, fmt.Sprintf("--store mysql://%s@%s/%s?parseTime=true --password-file %s",
+		return sqltest.MySQLStore(t, server.DSN()), fmt.Sprintf("--store mysql://%s@%s/%s?parseTime=true --password-file %s",
 			mysqlserver.User, server.Addr(), mysqlserver.Database, fileWith(t, mysqlserver.Password))
 	},
 	"kubernetes": func(t *testing.T) (guard.Store, string) {

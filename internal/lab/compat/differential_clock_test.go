@@ -2,7 +2,6 @@ package compat_test
 
 import (
 	"context"
-	"database/sql"
 	"sync"
 	"testing"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/pgstore"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 )
 
 // subject is a store on a real server that follows the virtual time of a synctest bubble. Both
@@ -66,16 +66,9 @@ func redisSubject(t *testing.T) subject {
 
 func postgresSubject(t *testing.T) subject {
 	url := startPostgres(t).address
-	db, err := sql.Open("pgx", url)
-	require.NoError(t, err)
-	t.Cleanup(func() { db.Close() })
-	_, err = db.ExecContext(t.Context(), pgstore.Schema()+`CREATE SEQUENCE clock;
+	db := sqltest.Open(t, "pgx", url, pgstore.Schema()+`CREATE SEQUENCE clock;
 		CREATE OR REPLACE FUNCTION holdfast_now() RETURNS bigint LANGUAGE sql AS $$ SELECT pg_sequence_last_value('clock') $$`)
-	require.NoError(t, err)
-	s, err := pgstore.Open("pgx", url)
-	require.NoError(t, err)
-	t.Cleanup(func() { s.Close() })
-	return withServerClock(t, s, func(now time.Time) {
+	return withServerClock(t, sqltest.PostgresStore(t, url), func(now time.Time) {
 		_, err := db.ExecContext(t.Context(), "SELECT setval('clock', $1)", now.UnixMicro())
 		assert.NoError(t, err)
 	})

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/guard/pgstore"
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
+	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 )
 
 func TestPostgresPermitsExcludeAReleaseThatHasNone(t *testing.T) {
@@ -18,9 +18,7 @@ func TestPostgresPermitsExcludeAReleaseThatHasNone(t *testing.T) {
 	p := startPair(t, startPostgres(t, release), release, current)
 	old, next := p.a, p.b
 
-	store, err := pgstore.Open("pgx", p.store.address)
-	require.NoError(t, err)
-	defer store.Close()
+	store := sqltest.PostgresStore(t, p.store.address)
 	locks, err := guard.New(store, guard.Shared())
 	require.NoError(t, err)
 	err = guard.Do(t.Context(), locks.Name("early"), func(context.Context) error { return nil })

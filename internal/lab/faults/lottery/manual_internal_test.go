@@ -3,7 +3,6 @@ package lottery
 import (
 	"context"
 	"crypto/rand"
-	"database/sql"
 	"errors"
 	"maps"
 	"os"
@@ -21,12 +20,12 @@ import (
 	"github.com/holdfast-go/holdfast/guard/kubestore"
 	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/guard/mysqlstore"
-	"github.com/holdfast-go/holdfast/guard/pgstore"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/guard/redlock"
 	"github.com/holdfast-go/holdfast/internal/testenv/kubeserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 )
 
 // This test is here because the lottery can start a server of every kind.
@@ -83,27 +82,14 @@ func openEveryStore(t *testing.T) map[string]guard.Store {
 	}
 	quorum, err := redlock.New(nodes, redlock.NodeLimit(10*time.Second))
 	require.NoError(t, err)
-	pg, err := pgstore.Open("pgx", startPostgres(t).url.String())
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = pg.Close() })
+	pg := sqltest.PostgresStore(t, startPostgres(t).url.String())
+	mariaDB := mysqlserver.Use(t, mysqlserver.MariaDB).DSN()
+	sqltest.Open(t, "mysql", mariaDB, mysqlstore.Schema())
 	return map[string]guard.Store{
 		"redisstore": openRedisStore(), "redlock": quorum, "pgstore": pg,
 		"etcdstore": etcdstore.New(startEtcd(t).admin), "memstore": memstore.New(),
-		"mysqlstore": mysqlOnNewServer(t), "kubestore": kubernetesOnNewServer(t),
+		"mysqlstore": sqltest.MySQLStore(t, mariaDB), "kubestore": kubernetesOnNewServer(t),
 	}
-}
-
-func mysqlOnNewServer(t *testing.T) guard.Store {
-	server := mysqlserver.Use(t, mysqlserver.MariaDB)
-	db, err := sql.Open("mysql", server.DSN())
-	require.NoError(t, err)
-	defer db.Close()
-	_, err = db.ExecContext(t.Context(), mysqlstore.Schema())
-	require.NoError(t, err)
-	store, err := mysqlstore.Open("mysql", server.DSN())
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = store.Close() })
-	return store
 }
 
 func kubernetesOnNewServer(t *testing.T) guard.Store {

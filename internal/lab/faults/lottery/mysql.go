@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/tb"
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
+	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 )
 
 var flavors = map[Ground]mysqlserver.Flavor{MySQL: mysqlserver.MySQL, MariaDB: mysqlserver.MariaDB}
@@ -51,15 +52,8 @@ func startMySQL(t *testing.T, on Ground) *mysqlServer {
 func (s *mysqlServer) begin(t *tb.T, _ *Play) ground {
 	s.plays++
 	m := &mysql{remote: remote{tb: t, faults: faultsOf(s)}, address: s.Addr(), database: fmt.Sprint("play", s.plays)}
-	var err error
-	if m.admin, err = sql.Open("mysql", s.DSN()+"?multiStatements=true"); err != nil {
-		t.Fatal(err)
-	}
+	m.admin = sqltest.Open(t, "mysql", s.DSN()+"?multiStatements=true", "CREATE DATABASE "+m.database)
 	m.admin.SetMaxIdleConns(0) // Each use starts a new session.
-	t.Cleanup(func() { _ = m.admin.Close() })
-	if _, err := m.admin.Exec("CREATE DATABASE " + m.database); err != nil {
-		t.Fatal(err)
-	}
 	if err := m.exec(mysqlstore.Schema()); err != nil {
 		t.Fatal(err)
 	}
@@ -80,13 +74,8 @@ type mysql struct {
 }
 
 func (m *mysql) open(_ int, s Settings) (guard.Store, func(context.Context), error) {
-	store, err := mysqlstore.Open("mysql", fmt.Sprintf("%s:%s@tcp(%s)/%s?%s",
-		mysqlserver.User, mysqlserver.Password, m.link(m.address), m.database, strings.Join(s.Session.Options, "&")))
-	if err != nil {
-		return nil, nil, err
-	}
-	m.tb.Cleanup(func() { _ = store.Close() })
-	return m.opened(store)
+	return m.opened(sqltest.MySQLStore(m.tb, fmt.Sprintf("%s:%s@tcp(%s)/%s?%s",
+		mysqlserver.User, mysqlserver.Password, m.link(m.address), m.database, strings.Join(s.Session.Options, "&"))))
 }
 
 // exec runs statements in the play's database.

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/lab/faults/tb"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
+	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 )
 
 // postgresServer serves all plays of a process, one after the other: starting one takes
@@ -35,21 +36,9 @@ func startPostgres(t *testing.T) *postgresServer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &postgresServer{url: u}
-	s.admin, err = sql.Open("pgx", u.String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = s.admin.Close() })
-	for _, statement := range []string{
-		pgstore.Schema(), "CREATE ROLE many LOGIN", "CREATE ROLE few LOGIN CONNECTION LIMIT 2",
-		"GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast, holdfast_saved TO many, few",
-	} {
-		if _, err := s.admin.Exec(statement); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return s
+	admin := sqltest.Open(t, "pgx", u.String(), pgstore.Schema(), "CREATE ROLE many LOGIN", "CREATE ROLE few LOGIN CONNECTION LIMIT 2",
+		"GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast, holdfast_saved TO many, few")
+	return &postgresServer{url: u, admin: admin}
 }
 
 // begin empties the table for a play. A request of the last one may still be at work.

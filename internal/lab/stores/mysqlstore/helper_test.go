@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/mysqlstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/proc"
+	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 )
 
 // servers are shared, and end with the test binary. A test that crashes or reconfigures one, or
@@ -69,10 +70,7 @@ func (d database) createOn(t *testing.T, server *mysqlserver.Server) database {
 
 func connect(t *testing.T, dsn string) *sql.DB {
 	t.Helper()
-	db, err := sql.Open("mysql", dsn)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = db.Close() })
-	return db
+	return sqltest.Open(t, "mysql", dsn)
 }
 
 func (d database) exec(t *testing.T, statement string, args ...any) {
@@ -101,10 +99,7 @@ func (d database) row(t *testing.T, query string) []string {
 // open returns the store of a new process.
 func open(t *testing.T, dsn string) *mysqlstore.Store {
 	t.Helper()
-	s, err := mysqlstore.Open("mysql", dsn)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = s.Close() })
-	return s
+	return sqltest.MySQLStore(t, dsn)
 }
 
 // lockOn returns the name "x" in a new process.

@@ -13,24 +13,21 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/pgstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
+	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 )
 
 // start returns the address of a new server that has the schema.
 func start(t testing.TB, settings ...string) (dsn string) {
 	t.Helper()
 	dsn = postgres.Start(t, settings...)
-	_, err := open(t, dsn).Exec(pgstore.Schema())
-	require.NoError(t, err)
+	sqltest.Open(t, "pgx", dsn, pgstore.Schema())
 	return dsn
 }
 
 // open is for the test itself.
 func open(t testing.TB, dsn string) *sql.DB {
 	t.Helper()
-	db, err := sql.Open("pgx", dsn)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = db.Close() })
-	return db
+	return sqltest.Open(t, "pgx", dsn)
 }
 
 func newStore(t testing.TB, driver, dsn string, opts ...pgstore.Option) *pgstore.Store {

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/pgstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
+	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 )
 
 func withPgx(ctx context.Context, fences *sqlfence.Fence, pool *pgxpool.Pool, work func(pgx.Tx) error) error {
@@ -108,10 +109,7 @@ func TestLibrariesAreFencedOnPostgreSQL(t *testing.T) {
 	defer pool.Close()
 	_, err = pool.Exec(t.Context(), pgstore.Schema())
 	require.NoError(t, err)
-	store, err := pgstore.Open("pgx", url)
-	require.NoError(t, err)
-	defer store.Close()
-	locks, err := guard.New(store)
+	locks, err := guard.New(sqltest.PostgresStore(t, url))
 	require.NoError(t, err)
 
 	libraries := gormModes(t, sqlfence.Postgres, gormpostgres.New(gormpostgres.Config{Conn: db}))

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/pgstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
+	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 )
 
 func fenceInvoice(ctx context.Context, tx pgx.Tx, id int) error {
@@ -39,9 +40,7 @@ func TestALockFreedBySQLIsFencedOffInPgx(t *testing.T) {
 	defer pool.Close()
 	_, err = pool.Exec(ctx, pgstore.Schema()+"; CREATE TABLE invoices AS SELECT 42 AS id, 0::bigint AS token")
 	require.NoError(t, err)
-	store, err := pgstore.Open("pgx", url)
-	require.NoError(t, err)
-	defer store.Close()
+	store := sqltest.PostgresStore(t, url)
 	acquire := func() *guard.Lock {
 		locks, err := guard.New(store, guard.Label("web-1"), guard.TTL(time.Hour), guard.Wait(time.Minute))
 		require.NoError(t, err)

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
+	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 )
 
 // bank adds 1 to a balance at a time, under a lock that nobody renews.
@@ -48,15 +49,9 @@ func TestSumIsWhatWasCommittedThoughHoldersOutliveTheirLeases(t *testing.T) {
 		{sqlfence.Postgres, "pgx", postgres.Start(t)},
 		{sqlfence.MySQL, "mysql", mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync).DSN()},
 	} {
-		db, err := sql.Open(d.driver, d.dsn)
-		require.NoError(t, err)
-		defer db.Close()
 		fences, err := sqlfence.New(d.dialect, "holdfast_fence")
 		require.NoError(t, err)
-		for _, statement := range []string{fences.Schema(), "CREATE TABLE account (balance BIGINT NOT NULL)", "INSERT INTO account VALUES (0)"} {
-			_, err = db.Exec(statement)
-			require.NoError(t, err)
-		}
+		db := sqltest.Open(t, d.driver, d.dsn, fences.Schema(), "CREATE TABLE account (balance BIGINT NOT NULL)", "INSERT INTO account VALUES (0)")
 		for _, fences := range []*sqlfence.Fence{fences, nil} {
 			t.Run(fmt.Sprintf("%s/fenced=%t", d.dialect, fences != nil), func(t *testing.T) {
 				_, err := db.Exec("UPDATE account SET balance = 0")
