@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"encoding/gob"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -100,35 +99,26 @@ func spawn(j job, within time.Duration) (*child, error) {
 		return nil, err
 	}
 	c := &child{process, gob.NewDecoder(process.Out)}
-	var r report
-	err = c.hear(&r, within)
-	if err == nil && r.Err != "" {
-		err = errors.New(r.Err)
-	}
-	if err != nil {
+	if _, err := c.hear(within); err != nil {
 		c.Kill()
 		return nil, fmt.Errorf("not ready: %w", err)
 	}
 	return c, nil
 }
 
-// hear reads what the child says next. A child that says nothing is ended.
-func (c *child) hear(what any, within time.Duration) error {
+// hear returns what the child says next, and the error in that. A child that says nothing is ended.
+func (c *child) hear(within time.Duration) (r report, err error) {
 	defer time.AfterFunc(within, c.Kill).Stop()
-	return c.out.Decode(what)
+	if err = c.out.Decode(&r); err == nil && r.Err != "" {
+		err = fmt.Errorf("child: %s", r.Err)
+	}
+	return r, err
 }
 
 func (c *child) begin() { _, _ = fmt.Fprintln(c.In, "go") }
 
 // result is what the child reports.
 func (c *child) result(within time.Duration) (report, error) {
-	var out report
 	defer c.Kill()
-	if err := c.hear(&out, within); err != nil {
-		return out, err
-	}
-	if out.Err != "" {
-		return out, fmt.Errorf("child: %s", out.Err)
-	}
-	return out, nil
+	return c.hear(within)
 }

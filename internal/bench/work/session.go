@@ -5,14 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/bench/contest"
 )
-
-func has(names []string, name string) bool { return slices.Contains(names, name) }
 
 // errHung is how an acquire ends that does not get a free lock.
 var errHung = errors.New("an acquire of a free lock did not return")

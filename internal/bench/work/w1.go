@@ -23,19 +23,14 @@ func W1(r *Run, l Load) error {
 	defer done()
 	for rep := range r.reps(shape, l) {
 		for _, s := range turn(open, rep) {
-			m, err := r.w1(s, l.Dur)
-			if err != nil {
-				r.failed("w1", shape, s.Name, rep, err)
-				r.Servers[0].Flush()
-				continue
-			}
-			r.add("w1", shape, s.Name, rep, m)
+			m, err := r.flushIfFailed(r.w1(s, l.Dur))
+			r.record("w1", shape, s.Name, rep, m, err)
 		}
 	}
 	for _, c := range r.of("w1", shape) {
 		m, err := r.onTheWire(c, shape)
 		if err != nil {
-			r.failed("w1", shape, c.Name, l.Reps, err)
+			r.record("w1", shape, c.Name, l.Reps, nil, err)
 			continue
 		}
 		for _, res := range r.Results {

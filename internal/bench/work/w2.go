@@ -14,25 +14,9 @@ import (
 
 // W2 is many goroutines, each with a lock of its own.
 func W2(r *Run, l Load) error {
-	for _, shape := range l.Shapes {
-		open, done, err := r.open("w2", shape)
-		if err != nil {
-			return err
-		}
-		for rep := range r.reps(shape, l) {
-			for _, s := range turn(open, rep) {
-				m, err := r.w2(s, shape, shape.dur(l))
-				if err != nil {
-					r.failed("w2", shape, s.Name, rep, err)
-					r.Servers[0].Flush()
-					continue
-				}
-				r.add("w2", shape, s.Name, rep, m)
-			}
-		}
-		done()
-	}
-	return nil
+	return r.eachSession("w2", l, func(s session, shape Shape, _ int) (Metrics, error) {
+		return r.flushIfFailed(r.w2(s, shape, shape.dur(l)))
+	})
 }
 
 // lanes are the goroutines of a W2 measurement.

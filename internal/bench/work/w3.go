@@ -17,24 +17,9 @@ const settle = 100 * time.Millisecond
 
 // W3 is one lock that many goroutines of a process want.
 func W3(r *Run, l Load) error {
-	for _, shape := range l.Shapes {
-		open, done, err := r.open("w3", shape)
-		if err != nil {
-			return err
-		}
-		for rep := range r.reps(shape, l) {
-			for _, s := range turn(open, rep) {
-				m, err := r.w3(s, shape, rep, shape.dur(l))
-				if err != nil {
-					r.failed("w3", shape, s.Name, rep, err)
-					continue
-				}
-				r.add("w3", shape, s.Name, rep, m)
-			}
-		}
-		done()
-	}
-	return nil
+	return r.eachSession("w3", l, func(s session, shape Shape, rep int) (Metrics, error) {
+		return r.w3(s, shape, rep, shape.dur(l))
+	})
 }
 
 // rivals are the goroutines of a W3 measurement.

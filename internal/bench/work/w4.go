@@ -18,18 +18,7 @@ const readyWithin = 60 * time.Second
 
 // W4 is one lock that goroutines of several processes want.
 func W4(r *Run, l Load) error {
-	for _, shape := range l.Shapes {
-		for rep := range r.reps(shape, l) {
-			for _, c := range turn(r.of("w4", shape), rep) {
-				m, err := r.w4(c, shape, shape.dur(l))
-				if err != nil {
-					r.failed("w4", shape, c.Name, rep, err)
-					continue
-				}
-				r.add("w4", shape, c.Name, rep, m)
-			}
-		}
-	}
+	r.eachContestant("w4", l, r.w4)
 	return nil
 }
 

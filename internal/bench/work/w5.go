@@ -19,18 +19,7 @@ import (
 
 // W5 is a process of its own that holds many locks and does nothing else.
 func W5(r *Run, l Load) error {
-	for _, shape := range l.Shapes {
-		for rep := range r.reps(shape, l) {
-			for _, c := range turn(r.of("w5", shape), rep) {
-				m, err := r.w5(c, shape, shape.dur(l))
-				if err != nil {
-					r.failed("w5", shape, c.Name, rep, err)
-					continue
-				}
-				r.add("w5", shape, c.Name, rep, m)
-			}
-		}
-	}
+	r.eachContestant("w5", l, r.w5)
 	return nil
 }
 

@@ -46,24 +46,9 @@ func W8(r *Run, l Load) error {
 
 // elsewhere is a workload without Redis.
 func (r *Run) elsewhere(workload string, l Load) error {
-	for _, shape := range l.Shapes {
-		open, done, err := r.open(workload, shape)
-		if err != nil {
-			return err
-		}
-		for rep := range r.reps(shape, l) {
-			for _, s := range turn(open, rep) {
-				m, err := pairs(s, shape, shape.dur(l))
-				if err != nil {
-					r.failed(workload, shape, s.Name, rep, err)
-					continue
-				}
-				r.add(workload, shape, s.Name, rep, m)
-			}
-		}
-		done()
-	}
-	return nil
+	return r.eachSession(workload, l, func(s session, shape Shape, _ int) (Metrics, error) {
+		return pairs(s, shape, shape.dur(l))
+	})
 }
 
 // pairs lets everybody finish who has begun in time: a call that is cut off would cost its

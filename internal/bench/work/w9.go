@@ -80,13 +80,8 @@ func (r *Run) w9(shape Shape, l Load) error {
 			if shape.Use == "" {
 				measure = r.together
 			}
-			m, err := measure([]session{s, others[i]}, shape, shape.dur(l))
-			if err != nil {
-				r.failed("w9", shape, s.Name, rep, err)
-				r.Servers[0].Flush()
-				continue
-			}
-			r.add("w9", shape, s.Name, rep, m)
+			m, err := r.flushIfFailed(measure([]session{s, others[i]}, shape, shape.dur(l)))
+			r.record("w9", shape, s.Name, rep, m, err)
 		}
 	}
 	return nil

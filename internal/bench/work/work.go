@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -114,17 +115,60 @@ func (r *Run) add(workload string, s fmt.Stringer, contestant string, rep int, m
 	r.Results = append(r.Results, Result{workload, s.String(), contestant, rep, m, ""})
 }
 
-// failed notes that a contestant could not be measured, and lets the run go on.
-func (r *Run) failed(workload string, s fmt.Stringer, contestant string, rep int, err error) {
+// record adds a measurement, or notes why a contestant could not be measured. The run goes on.
+func (r *Run) record(workload string, s Shape, contestant string, rep int, m Metrics, err error) {
+	if err == nil {
+		r.add(workload, s, contestant, rep, m)
+		return
+	}
 	r.Log("%s, %s, %s: %v", workload, s, contestant, err)
 	r.Results = append(r.Results, Result{workload, s.String(), contestant, rep, nil, err.Error()})
+}
+
+// eachSession measures the contestants of each shape in turn, on sessions that stay open for all
+// repetitions.
+func (r *Run) eachSession(workload string, l Load, measure func(s session, shape Shape, rep int) (Metrics, error)) error {
+	for _, shape := range l.Shapes {
+		open, done, err := r.open(workload, shape)
+		if err != nil {
+			return err
+		}
+		for rep := range r.reps(shape, l) {
+			for _, s := range turn(open, rep) {
+				m, err := measure(s, shape, rep)
+				r.record(workload, shape, s.Name, rep, m, err)
+			}
+		}
+		done()
+	}
+	return nil
+}
+
+// eachContestant is eachSession for a workload whose child processes open the sessions.
+func (r *Run) eachContestant(workload string, l Load, measure func(contest.Contestant, Shape, time.Duration) (Metrics, error)) {
+	for _, shape := range l.Shapes {
+		for rep := range r.reps(shape, l) {
+			for _, c := range turn(r.of(workload, shape), rep) {
+				m, err := measure(c, shape, shape.dur(l))
+				r.record(workload, shape, c.Name, rep, m, err)
+			}
+		}
+	}
+}
+
+// flushIfFailed passes on the outcome of a measurement. One that failed may have left locks behind.
+func (r *Run) flushIfFailed(m Metrics, err error) (Metrics, error) {
+	if err != nil {
+		r.Servers[0].Flush()
+	}
+	return m, err
 }
 
 // of returns those that take part in a workload and shape.
 func (r *Run) of(workload string, s Shape) []contest.Contestant {
 	var of []contest.Contestant
 	for _, c := range contest.Of(workload, r.Names) {
-		if len(s.Only) == 0 || has(s.Only, c.Name) {
+		if len(s.Only) == 0 || slices.Contains(s.Only, c.Name) {
 			of = append(of, c)
 		}
 	}
@@ -132,10 +176,7 @@ func (r *Run) of(workload string, s Shape) []contest.Contestant {
 }
 
 func (r *Run) env(s Shape) contest.Env {
-	env := contest.Env{TTL: r.TTL, Postgres: r.postgres, Etcd: r.etcd, MySQL: r.mysql}
-	if s.TTL > 0 {
-		env.TTL = s.TTL
-	}
+	env := contest.Env{TTL: cmp.Or(s.TTL, r.TTL), Postgres: r.postgres, Etcd: r.etcd, MySQL: r.mysql}
 	for _, srv := range r.Servers {
 		env.Addrs = append(env.Addrs, srv.Addr())
 	}
@@ -156,12 +197,7 @@ func (r *Run) reps(s Shape, l Load) iter.Seq[int] {
 	}
 }
 
-func (s Shape) dur(l Load) time.Duration {
-	if s.Dur > 0 {
-		return s.Dur
-	}
-	return l.Dur
-}
+func (s Shape) dur(l Load) time.Duration { return cmp.Or(s.Dur, l.Dur) }
 
 // turn returns items shifted by rep, every second time backwards, so that nobody
 // always runs after the same neighbour.
