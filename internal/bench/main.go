@@ -4,7 +4,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -19,7 +18,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/holdfast-go/holdfast/internal/bench/contest"
 	"github.com/holdfast-go/holdfast/internal/bench/place"
@@ -50,7 +49,7 @@ type config struct {
 }
 
 func main() {
-	redis.SetLogger(quiet{})
+	logging.Disable() // go-redis would report the servers that are down on purpose.
 	log.SetFlags(log.Ltime | log.Lmsgprefix)
 	work.Child()
 	c, err := parse(os.Args[1:])
@@ -68,11 +67,6 @@ func main() {
 		os.Exit(1)
 	}
 }
-
-// quiet drops what go-redis says about servers that are down on purpose.
-type quiet struct{}
-
-func (quiet) Printf(context.Context, string, ...any) {}
 
 func parse(args []string) (*config, error) {
 	c := &config{args: args}

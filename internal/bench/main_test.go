@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/holdfast-go/holdfast/internal/bench/against"
 	"github.com/holdfast-go/holdfast/internal/bench/contest"
@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
-	redis.SetLogger(quiet{})
+	logging.Disable()
 	work.Child()
 	os.Exit(m.Run())
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/holdfast-go/holdfast/guard"
 )
@@ -29,7 +30,7 @@ func Child() {
 	if !is {
 		return
 	}
-	redis.SetLogger(quiet{})
+	logging.Disable() // go-redis would report the servers that are down on purpose.
 	var j Job
 	err := json.Unmarshal([]byte(text), &j)
 	if err == nil {
@@ -41,11 +42,6 @@ func Child() {
 	}
 	os.Exit(0)
 }
-
-// quiet drops what go-redis says about servers that are down on purpose.
-type quiet struct{}
-
-func (quiet) Printf(context.Context, string, ...any) {}
 
 // worker is what the goroutines of a client share.
 type worker struct {

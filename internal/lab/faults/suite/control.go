@@ -19,6 +19,7 @@ type Caught struct {
 
 // control plays with each broken variant what must find it.
 func (s Share) control(o Options) []Caught {
+	o.Save = "" // These histories are meant to fail.
 	found := make([]Caught, 1+len(Scenes))
 	jobs := []func(){func() { found[0] = s.unfenced(o) }}
 	for i, scene := range Scenes {
@@ -31,28 +32,12 @@ func (s Share) control(o Options) []Caught {
 // unfenced is a storage that does not compare tokens, behind locks that are as
 // they should be.
 func (s Share) unfenced(o Options) Caught {
-	c := Caught{Variant: "fencing off"}
-	o.Unfenced, o.Save = true, ""
-	for c.Seeds < s.Control && c.How == "" {
-		c.Seeds++
-		err := tb.Run(c.Variant, func(t *tb.T) {
-			r := Play(t, world.Settings[0], s.Seed+uint64(c.Seeds), o)
-			for _, p := range []Property{Updates, Register} {
-				for _, what := range r.Wrong[p] {
-					c.How = fmt.Sprintf("%s: %s", p, what)
-				}
-			}
-		})
-		if err != nil {
-			s.Say("fencing off: %v", err)
-		}
-	}
-	s.Say("control group, %s: %s", c.Variant, c.How)
-	return c
+	o.Unfenced = true
+	play := func(t *tb.T, seed uint64) *Run { return Play(t, world.Settings[0], seed, o) }
+	return s.catch("fencing off", play, Updates, Register)
 }
 
 func (s Share) broken(scene Scene, o Options) Caught {
-	c := Caught{Variant: scene.Breaks}
 	dir, err := os.MkdirTemp("", "faults-")
 	if err == nil {
 		defer os.RemoveAll(dir)
@@ -60,21 +45,28 @@ func (s Share) broken(scene Scene, o Options) Caught {
 	}
 	if err != nil {
 		s.Say("%v", err)
-		return c
+		return Caught{Variant: scene.Breaks}
 	}
-	o.Save = ""
+	return s.catch(scene.Breaks, func(t *tb.T, seed uint64) *Run { return scene.Play(t, seed, o) }, scene.Shows)
+}
+
+// catch plays one seed after another until a run violates one of the properties.
+func (s Share) catch(variant string, play func(t *tb.T, seed uint64) *Run, shows ...Property) Caught {
+	c := Caught{Variant: variant}
 	for c.Seeds < s.Control && c.How == "" {
 		c.Seeds++
-		err := tb.Run(c.Variant, func(t *tb.T) {
-			r := scene.Play(t, s.Seed+uint64(c.Seeds), o)
-			for _, what := range r.Wrong[scene.Shows] {
-				c.How = fmt.Sprintf("%s: %s", scene.Shows, what)
+		err := tb.Run(variant, func(t *tb.T) {
+			r := play(t, s.Seed+uint64(c.Seeds))
+			for _, p := range shows {
+				for _, what := range r.Wrong[p] {
+					c.How = fmt.Sprintf("%s: %s", p, what)
+				}
 			}
 		})
 		if err != nil {
-			s.Say("%s: %v", c.Variant, err)
+			s.Say("%s: %v", variant, err)
 		}
 	}
-	s.Say("control group, %s: %s", c.Variant, c.How)
+	s.Say("control group, %s: %s", variant, c.How)
 	return c
 }

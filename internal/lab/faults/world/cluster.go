@@ -19,15 +19,7 @@ const shards = 3
 
 // isMaster asks server i what it is.
 func (w *World) isMaster(i int) bool {
-	role := ""
-	_ = w.admin(i, func(ctx context.Context, c *redis.Client) error {
-		v, err := c.Do(ctx, "ROLE").Slice()
-		if err == nil {
-			role, _ = v[0].(string)
-		}
-		return err
-	})
-	return role == "master"
+	return strings.HasPrefix(w.says(i, "ROLE"), "[master ")
 }
 
 // shard returns master and replica.

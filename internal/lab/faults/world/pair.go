@@ -30,7 +30,7 @@ func (w *World) follow(i int, addr string) error {
 	if err := w.lead(i, addr); err != nil {
 		return err
 	}
-	return w.await(i, "INFO", "master_link_status:up")
+	return w.await(i, "INFO", follows)
 }
 
 func (w *World) lead(i int, addr string) error {
@@ -92,7 +92,7 @@ func (w *World) failOver(r *rand.Rand, lag bool) (string, error) {
 	}
 	w.feeds[old].Pass()
 	if err == nil {
-		err = w.await(old, "INFO", "master_link_status:up")
+		err = w.await(old, "INFO", follows)
 	}
 	return fmt.Sprintf("to server %d", next), err
 }

@@ -143,15 +143,14 @@ type World struct {
 	Storage *redistest.Server
 	Names   []string // that clients use
 
-	tb       testing.TB
-	watch    *redistest.Watch
-	masters  redistest.Masters
-	replicas []*redistest.Server
-	sides    [2][]*redistest.Proxy // links to Servers, of every other client
-	feeds    []*redistest.Proxy    // links of a replica to each of the Servers
-	primary  int                   // of a pair: which of the Servers
-	turn     int                   // which shard of a Cluster fails over next
-	clocks   map[int]clock
+	tb      testing.TB
+	watch   *redistest.Watch
+	masters redistest.Masters
+	sides   [2][]*redistest.Proxy // links to Servers, of every other client
+	feeds   []*redistest.Proxy    // links of a replica to each of the Servers
+	primary int                   // of a pair: which of the Servers
+	turn    int                   // which shard of a Cluster fails over next
+	clocks  map[int]clock
 }
 
 // Open starts the servers of s for the rest of the test.
@@ -163,8 +162,8 @@ func (s Setting) Open(t testing.TB) *World {
 		w.watch = redistest.Sentinel(t, 1, 250, s.args...)
 		w.Servers = w.watch.Servers
 	case s.Topology == "cluster":
-		w.masters, w.replicas = redistest.ClusterWithReplicas(t, s.args...)
-		w.Servers = append(append(w.Servers, w.masters...), w.replicas...)
+		masters, replicas := redistest.ClusterWithReplicas(t, s.args...)
+		w.masters, w.Servers = masters, slices.Concat(masters, replicas)
 	case s.clock:
 		w.Servers = redistest.NodesWithClock(t, max(s.nodes, 1), -age, s.args...)
 		for _, server := range w.Servers {
