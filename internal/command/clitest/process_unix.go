@@ -3,6 +3,7 @@
 package clitest
 
 import (
+	"bufio"
 	"bytes"
 	"os"
 	"os/exec"
@@ -114,22 +115,13 @@ func Listen(t testing.TB) *Lines {
 			return
 		}
 		defer f.Close()
-		var rest string
-		for buf := make([]byte, 4096); ; {
-			n, err := f.Read(buf)
-			rest += string(buf[:n])
-			for {
-				line, after, whole := strings.Cut(rest, "\n")
-				if !whole {
-					break
-				}
-				l.got <- said{line, time.Now(), true}
-				rest = after
-			}
+		for r := bufio.NewReader(f); ; {
+			line, err := r.ReadString('\n')
 			if err != nil {
 				l.got <- said{at: time.Now()}
 				return
 			}
+			l.got <- said{strings.TrimSuffix(line, "\n"), time.Now(), true}
 		}
 	}()
 	return l
