@@ -73,7 +73,7 @@ func (d *database) open(i int, s Settings) (guard.Store, func(context.Context), 
 	if s.Session.Listens {
 		own := Session{Few: s.Session.Few}
 		_, dsn := own.at(via, d.url.Path, fmt.Sprint("guard", i))
-		opts = append(opts, pgstore.Listen(listen(dsn)))
+		opts = append(opts, pgstore.Listen(postgres.Listen(dsn)))
 	}
 	store, err := pgstore.Open(driver, dsn, opts...)
 	if err != nil {

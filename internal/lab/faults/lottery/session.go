@@ -2,12 +2,9 @@ package lottery
 
 import (
 	"cmp"
-	"context"
 	"math/rand/v2"
 	"net/url"
 	"strings"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
 )
@@ -46,27 +43,6 @@ func (s Session) odd() bool { return s.Few }
 
 func (s Session) String() string {
 	return join(s.Driver, strings.Join(s.Options, ", "), given(s.Few, "two connections"), given(s.Listens, "Listen"))
-}
-
-// listen is for [pgstore.Listen].
-func listen(dsn string) func(context.Context, func(string)) error {
-	return func(ctx context.Context, heard func(payload string)) error {
-		conn, err := pgx.Connect(ctx, dsn)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
-		if _, err := conn.Exec(ctx, "LISTEN holdfast"); err != nil {
-			return err
-		}
-		for {
-			n, err := conn.WaitForNotification(ctx)
-			if err != nil {
-				return err
-			}
-			heard(n.Payload)
-		}
-	}
 }
 
 // at is how a Guard reaches the database through a link.

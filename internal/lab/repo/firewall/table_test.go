@@ -62,7 +62,7 @@ var table = []row{
 	{"cmd/...", "internal/command/app", "guard/etcdstore builds the same command"},
 
 	{"internal/etcdbin", "", "a released etcdstore imports it"},
-	{"internal/testenv/...", "fence/... guard/... retry internal/testenv/... internal/etcdbin" + shipped + goRedis + testify + system, "tests run on it"},
+	{"internal/testenv/...", "fence/... guard/... retry internal/testenv/... internal/etcdbin github.com/jackc/pgx/v5" + shipped + goRedis + testify + system, "tests run on it"},
 }
 
 // brings tells which modules a module is known to bring into a build. One that

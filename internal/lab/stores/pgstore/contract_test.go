@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/guardtest"
 	"github.com/holdfast-go/holdfast/guard/pgstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
 )
 
 func TestContract(t *testing.T) {
@@ -19,7 +20,7 @@ func TestContract(t *testing.T) {
 		more                  []pgstore.Option
 	}{
 		{"pgx", "pgx", "", false, nil},
-		{"pgx that listens", "pgx", "", false, []pgstore.Option{pgstore.Listen(listenPGX(direct))}},
+		{"pgx that listens", "pgx", "", false, []pgstore.Option{pgstore.Listen(postgres.Listen(direct))}},
 		{"pgx behind PgBouncer", "pgx", "&default_query_exec_mode=exec", true, nil},
 		{"pgx in serializable transactions", "pgx", "&default_transaction_isolation=serializable", false, nil},
 		{"pq", "postgres", "", false, nil},

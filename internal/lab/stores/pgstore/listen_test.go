@@ -13,30 +13,10 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/pgstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
 )
 
-// listenPGX is for pgstore.Listen, whose documentation has it, too.
-func listenPGX(url string) func(context.Context, func(string)) error {
-	return func(ctx context.Context, heard func(payload string)) error {
-		conn, err := pgx.Connect(ctx, url)
-		if err != nil {
-			return err
-		}
-		defer conn.Close(context.WithoutCancel(ctx))
-		if _, err := conn.Exec(ctx, "LISTEN holdfast"); err != nil {
-			return err
-		}
-		for {
-			n, err := conn.WaitForNotification(ctx)
-			if err != nil {
-				return err
-			}
-			heard(n.Payload)
-		}
-	}
-}
-
-// listenPQ is the same with lib/pq, which connects anew by itself.
+// listenPQ is postgres.Listen with lib/pq, which connects anew by itself.
 func listenPQ(url string) func(context.Context, func(string)) error {
 	return func(ctx context.Context, heard func(payload string)) error {
 		l := pq.NewListener(url, time.Second, time.Minute, nil)
@@ -66,7 +46,7 @@ func queue(t *testing.T, s guard.Store, name string) (owner string, wake <-chan 
 // The name is not free, so nothing else wakes a waiter.
 func TestANotificationWakesAWaiter(t *testing.T) {
 	dsn := start(t)
-	for name, listen := range map[string]func(context.Context, func(string)) error{"pgx": listenPGX(dsn), "pq": listenPQ(dsn)} {
+	for name, listen := range map[string]func(context.Context, func(string)) error{"pgx": postgres.Listen(dsn), "pq": listenPQ(dsn)} {
 		t.Run(name, func(t *testing.T) {
 			failed := false
 			s, err := pgstore.Open("pgx", dsn, pgstore.Listen(func(ctx context.Context, heard func(string)) error {
@@ -105,7 +85,7 @@ func TestANotificationWakesAWaiter(t *testing.T) {
 // Each notification takes a lock of the whole server.
 func TestAReleaseNotifiesOnlyWhoeverListens(t *testing.T) {
 	dsn := start(t)
-	polls, listens := newStore(t, "pgx", dsn), newStore(t, "pgx", dsn, pgstore.Listen(listenPGX(dsn)))
+	polls, listens := newStore(t, "pgx", dsn), newStore(t, "pgx", dsn, pgstore.Listen(postgres.Listen(dsn)))
 	conn, err := pgx.Connect(t.Context(), dsn)
 	require.NoError(t, err)
 	defer conn.Close(context.Background())
