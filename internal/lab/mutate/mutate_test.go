@@ -79,7 +79,7 @@ func TestOnlyATestThatBeginsToFailNoticesAMutant(t *testing.T) {
 		"a.go": {Data: []byte(standIn)}, "a_test.go": {Data: []byte(standInTest)},
 	}))
 	const broken = "a.go\n- a + b\n+ a - b"
-	runner := mutate.Runner{Root: root, Limit: 3 * time.Second}
+	runner := mutate.Runner{Root: root}
 	for _, tc := range []struct{ name, run, edits, want string }{
 		{"code", "TestSum", broken, ""},
 		{"an embedded file", "TestSum", "script.txt\n- one", ""},
@@ -96,6 +96,10 @@ func TestOnlyATestThatBeginsToFailNoticesAMutant(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			all, err := mutate.Parse("name: m\nrule: r\ntest: . -run " + tc.run + "\nfile: " + tc.edits)
 			require.NoError(t, err)
+			runner.Limit = time.Minute
+			if tc.want == "DOES NOT END" { // Its test has passed unbroken before, so only the mutant runs.
+				runner.Limit = time.Second
+			}
 			if err := runner.Try(t.Context(), all[0]); tc.want == "" {
 				assert.NoError(t, err)
 			} else {
