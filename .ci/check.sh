@@ -50,11 +50,11 @@ api() { bash .ci/api.sh; }
 
 installs() { bash .ci/install.sh; }
 
-race() { cd "${1:?name a directory}" && test_race "$(packages -v "$timing")" -timeout 10m; }
+race() { cd "${1:?name a directory}" && list=$(packages -v "$timing") && test_race "$list" -timeout 10m; }
 
 # One package at a time, with nothing else running and without the race detector:
 # that is what they bound.
-timing_here() { test_some "$(packages "$timing")" -timeout 10m -p 1; }
+timing_here() { list=$(packages "$timing") && test_some "$list" -timeout 10m -p 1; }
 timing() { each_module timing_here; }
 
 # The simulations run the real code in virtual time, on one goroutine at a time like the models, so

@@ -6,7 +6,12 @@ module=$(go list -m)
 timing='/timing(/|$)' # These packages test bounds in real time, so make test leaves them to make check.
 
 # packages GREP-ARGUMENTS: the packages of the module here whose paths grep -E lets through.
-packages() { go list ./... | grep -E "$@" || true; }
+# Assign its output to a variable, or its failure would pass for a module without tests.
+packages() {
+	local all
+	all=$(go list ./...) || return
+	grep -E "$@" <<<"$all" || true
+}
 
 # modules prints the directory of each module, the root first. It leaves internal/lab/clientgo to
 # make release, because client-go takes minutes to build.
@@ -15,9 +20,8 @@ modules() { find . \( -path ./internal/lab/clientgo -o -name testdata -o -name '
 # race_directories prints what the race detector tests, in parts that can run side by side: the
 # modules, with the lab divided into its directories.
 race_directories() {
-	echo .
-	printf '%s\n' internal/lab/*/ | sed 's,/$,,' | grep -vE '/(clientgo|model)$'
-	modules | sed '1d; s,^\./,,' | grep -vx internal/lab
+	{ echo . && printf '%s\n' internal/lab/*/ && modules; } | sed 's,^\./,,; s,/$,,' |
+		awk '!/^internal\/lab(\/clientgo|\/model)?$/ && !seen[$0]++'
 }
 
 # each_module COMMAND...: runs it in every module, the root first, and fails at

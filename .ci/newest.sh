@@ -10,7 +10,8 @@ test_upgraded() {
 	go mod tidy
 	go list -m -f '{{if not (or .Indirect .Main)}}{{.Path}} {{.Version}}{{end}}' all
 	go vet ./...
-	test_some "$(packages -v "$timing")" -timeout 10m
+	list=$(packages -v "$timing")
+	test_some "$list" -timeout 10m
 }
 
 go get -u -t ./...

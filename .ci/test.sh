@@ -25,4 +25,5 @@ echo "building, which takes some minutes the first time, and testing:"
 # Many tests wait for a server or a process, so more packages run at a time than there are
 # processors, and those that wait longest start first.
 slow='/guard/redisstore$|/internal/command/run$'
-test_some "$(packages "$slow" && packages -v "$slow|$timing")" -timeout 3m -p $(($(getconf _NPROCESSORS_ONLN) + 2)) | tally
+list=$(packages "$slow" && packages -v "$slow|$timing")
+test_some "$list" -timeout 3m -p $(($(getconf _NPROCESSORS_ONLN) + 2)) | tally
