@@ -3,6 +3,9 @@ package mutate_test
 import (
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"testing/fstest"
 	"time"
@@ -26,11 +29,27 @@ func TestEveryMutantApplies(t *testing.T) {
 		if len(m.Test) == 0 {
 			controls = append(controls, m.Name)
 		} else {
-			assert.DirExists(t, filepath.Join(root, m.Test[0]), m.Name)
+			pattern, _, _ := strings.Cut(m.Test[slices.Index(m.Test, "-run")+1], "/")
+			tests := testsIn(t, filepath.Join(root, m.Test[0]))
+			assert.True(t, slices.ContainsFunc(tests, regexp.MustCompile(pattern).MatchString), "%s names no test that exists", m.Name)
 		}
 	}
 	assert.Equal(t, []string{"elapsed-ignored", "grace-off", "naive-max", "version-unchecked", "write-back-unconditional"},
 		controls, "only the control group of the fault suite may lack a test")
+}
+
+func testsIn(t *testing.T, dir string) (names []string) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
+	require.NoError(t, err)
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		for _, found := range regexp.MustCompile(`(?m)^func (Test\w+)`).FindAllStringSubmatch(string(text), -1) {
+			names = append(names, found[1])
+		}
+	}
+	return names
 }
 
 func TestMalformedMutantsAreRefused(t *testing.T) {

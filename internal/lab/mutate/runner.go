@@ -42,6 +42,9 @@ func (r *Runner) Try(ctx context.Context, m Mutant) error {
 		}
 		r.passes = append(r.passes, m.Test)
 	}
+	if out, err := r.compile(ctx, m, overlay); err != nil {
+		return fmt.Errorf("DOES NOT COMPILE: %s: %w\n%s", m.Name, err, out)
+	}
 	switch out, ok := r.test(ctx, m, "'"+overlay+"'"); {
 	case ok:
 		return fmt.Errorf("NOT NOTICED: %s (%s)", m.Rule, m.Name)
@@ -51,6 +54,18 @@ func (r *Runner) Try(ctx context.Context, m Mutant) error {
 		return fmt.Errorf("DOES NOT COMPILE: %s\n%s", m.Name, out)
 	}
 	return nil
+}
+
+// compile builds the packages that m changes. A test that builds them itself would report a typo as
+// its own failure.
+func (r *Runner) compile(ctx context.Context, m Mutant, overlay string) (out []byte, err error) {
+	for _, e := range m.edits {
+		if err == nil && filepath.Ext(e.file) == ".go" {
+			dir := filepath.Join(r.Root, filepath.Dir(e.file))
+			out, err = exec.CommandContext(ctx, "go", "build", "-C", dir, overlay, "-o", os.DevNull).CombinedOutput()
+		}
+	}
+	return out, err
 }
 
 // test passes goFlags in the environment, so that they also apply to programs that the test builds.

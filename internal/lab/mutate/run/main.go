@@ -7,6 +7,8 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"os"
+	"os/signal"
 	"strings"
 	"time"
 
@@ -16,7 +18,10 @@ import (
 func main() {
 	log.SetFlags(0)
 	flag.Parse()
-	ctx := context.Background()
+	if flag.NArg() > 1 {
+		log.Fatal("usage: run [WORD]")
+	}
+	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt) // The runner then removes its files.
 	all, err := mutate.All()
 	if err != nil {
 		log.Fatal(err)
@@ -31,7 +36,11 @@ func main() {
 		if len(m.Test) == 0 || !strings.Contains(m.Name, flag.Arg(0)) {
 			continue
 		}
-		if err := runner.Try(ctx, m); err != nil {
+		err := runner.Try(ctx, m)
+		if ctx.Err() != nil {
+			log.Fatal("interrupted")
+		}
+		if err != nil {
 			missed++
 			fmt.Println(err)
 			continue
