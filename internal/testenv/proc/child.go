@@ -9,9 +9,9 @@ import (
 	"io"
 	"iter"
 	"os"
-	"os/exec"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -23,8 +23,8 @@ type Command struct {
 	Stderr io.Writer // By default it is kept for [Child.Stderr].
 }
 
-// Child is a process that talks to its parent over its standard input and output. On Unix it
-// ends with its parent, even if that is killed while the child is frozen.
+// Child is a process that talks to its parent over its standard input and output. On Unix it and
+// its own children end with the parent, even if that is killed while the child is frozen.
 //
 // One goroutine at a time may read the output. All other methods may be called concurrently.
 type Child struct {
@@ -45,6 +45,9 @@ func Spawn(command Command) (*Child, error) {
 	if err != nil {
 		return nil, err
 	}
+	if _, err := Dir(); err != nil {
+		return nil, err
+	}
 	// Unlike that of StdoutPipe, this pipe stays open after Wait. The garbage collector closes it.
 	out, itsOut, err := os.Pipe()
 	if err != nil {
@@ -52,7 +55,7 @@ func Spawn(command Command) (*Child, error) {
 	}
 	defer itsOut.Close()
 	c := &Child{Out: bufio.NewReader(out)}
-	cmd := exec.Command(cmp.Or(command.Path, self), command.Args...)
+	cmd, done := reapedCommand(syscall.SIGKILL, cmp.Or(command.Path, self), command.Args)
 	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), command.Env...), itsOut, command.Stderr
 	if cmd.Stderr == nil {
 		cmd.Stderr = &c.stderr
@@ -61,11 +64,6 @@ func Spawn(command Command) (*Child, error) {
 		return nil, err
 	}
 	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	done, err := Reap(cmd.Process)
-	if err != nil {
-		_, _ = cmd.Process.Kill(), cmd.Wait()
 		return nil, err
 	}
 	c.Process = cmd.Process
@@ -160,7 +158,9 @@ func (c *Child) Wait() error {
 
 // Kill ends the child as a crash would, and waits for that.
 func (c *Child) Kill() {
-	_ = c.Process.Kill() // It may have ended.
+	if c.Process.Kill() == nil { // Otherwise its id may be another process's by now.
+		killGroup(c.Process)
+	}
 	_ = c.wait()
 }
 

@@ -45,12 +45,19 @@ func TestAFrozenChildAnswersOnlyOnceItIsThawed(t *testing.T) {
 	require.Empty(t, slices.Collect(c.Lines()))
 }
 
+func TestKillEndsAChildOfTheChildThatKeepsItsOutputOpen(t *testing.T) {
+	c := proc.UseChild(t, script("(sleep 60; echo survived) & echo ready; wait"))
+	require.NoError(t, c.Await("ready"))
+	c.Kill()
+	require.Empty(t, slices.Collect(c.Lines()))
+}
+
 func TestAFrozenChildEndsWithItsKilledParent(t *testing.T) {
 	const env = "PROC_TEST_PARENT"
 	if os.Getenv(env) != "" {
-		// The child keeps this process's output open for as long as it lives, and ignores the
+		// The child and its child keep this process's output open while they live, and ignore the
 		// SIGHUP that an orphaned process group may get.
-		command := script("trap '' HUP; echo ready; exec sleep 600")
+		command := script("trap '' HUP; sleep 600 & echo ready; wait")
 		command.Stderr = os.Stdout
 		c := proc.UseChild(t, command)
 		require.NoError(t, c.Await("ready"))

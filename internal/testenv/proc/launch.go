@@ -73,6 +73,9 @@ func (s *Server) launch(program Program, args []string, kill syscall.Signal) (cm
 		}
 	}
 	if err := cmd.Start(); err != nil {
+		if s.spec.NoRoot && errors.Is(err, os.ErrPermission) {
+			err = fmt.Errorf("proc: the server runs as nobody, so TMPDIR must be open to other users: %w", err)
+		}
 		return nil, nil, err
 	}
 	exited = make(chan struct{})

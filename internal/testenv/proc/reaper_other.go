@@ -20,6 +20,8 @@ func reapedCommand(_ syscall.Signal, path string, args []string) (cmd *exec.Cmd,
 	return exec.Command(path, args...), func() {}
 }
 
+func killGroup(*os.Process) {}
+
 func dropRoot(*exec.Cmd) error { return nil }
 
 func terminate(p *os.Process, _ syscall.Signal) { _ = p.Kill() }

@@ -64,7 +64,9 @@ func reapedCommand(sig syscall.Signal, path string, args []string) (cmd *exec.Cm
 	cmd = exec.Command("/bin/sh", append([]string{"-c", script, path}, args...)...)
 	cmd.ExtraFiles, cmd.SysProcAttr = []*os.File{reaperInput}, &syscall.SysProcAttr{Setpgid: true}
 	return cmd, func() {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // It may have left children.
+		killGroup(cmd.Process) // It may have left children.
 		tellReaper("del", sig, -cmd.Process.Pid)
 	}
 }
+
+func killGroup(p *os.Process) { _ = syscall.Kill(-p.Pid, syscall.SIGKILL) }

@@ -87,7 +87,12 @@ func (s *Server) Pid() int {
 	if s.process == nil {
 		return 0
 	}
-	return s.process.Pid
+	select {
+	case <-s.exited:
+		return 0
+	default:
+		return s.process.Pid
+	}
 }
 
 // Freeze suspends the server's process, but not its children. Connections stay open, and the
