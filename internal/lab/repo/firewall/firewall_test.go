@@ -45,14 +45,16 @@ func list(t *testing.T, dir, goos string) *checker {
 
 func TestPackagesImportWhatTheTableAllows(t *testing.T) {
 	for _, goos := range []string{"linux", "darwin", "windows"} {
-		c := list(t, root, goos)
-		require.Contains(t, c.all, module+"/guard")
-		for path, p := range c.all {
-			if _, own := c.own(path); !own {
-				continue
-			}
-			for _, wrong := range c.check(p) {
-				t.Errorf("%s: %s", goos, wrong)
+		for _, dir := range []string{"", "/guard/etcdstore"} {
+			c := list(t, root+dir, goos)
+			require.Contains(t, c.all, module+"/guard")
+			for _, p := range c.all {
+				if p.Module.Path != module+dir {
+					continue
+				}
+				for _, wrong := range c.check(p) {
+					t.Errorf("%s: %s", goos, wrong)
+				}
 			}
 		}
 	}

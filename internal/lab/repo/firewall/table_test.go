@@ -16,6 +16,7 @@ const (
 	testify   = " github.com/stretchr/testify"
 	telemetry = " go.opentelemetry.io/otel go.opentelemetry.io/otel/metric go.opentelemetry.io/otel/trace"
 	gRPC      = " google.golang.org/grpc google.golang.org/genproto/googleapis/rpc google.golang.org/protobuf"
+	etcd      = " go.etcd.io/etcd/api/v3 go.etcd.io/etcd/client/v3 google.golang.org/grpc"
 	system    = " golang.org/x/sys"
 	shipped   = " internal/command/... internal/kubeclient internal/runs"
 )
@@ -48,6 +49,9 @@ var table = []row{
 	{"guard/redisstore", "guard/internal/probe guard/internal/mirror guard fence guard/redisstore/internal/lane internal/runs guard/internal/storekit" + goRedis, ""},
 	{"guard/redisstore/internal/lane", "guard/internal/storekit" + goRedis, ""},
 	{"guard/pgstore", "guard guard/internal/probe fence internal/runs guard/internal/storekit guard/internal/safesql", "database/sql is the interface to every driver"},
+	{"guard/etcdstore", "guard fence guard/internal/probe guard/internal/storekit internal/runs" + etcd, "a release freezes the internal names that it uses"},
+	{"guard/etcdstore/cmd/holdfast", "guard guard/etcdstore internal/command/app internal/command/stores go.uber.org/zap" + etcd, "see etcdstore"},
+	{"guard/etcdstore/internal/etcdtest", "internal/testenv/..." + etcd, "test code"},
 	{"guard/guardtest", "guard guard/job fence" + testify, "the one public package for test code"},
 
 	{"otelx", "guard fence" + telemetry, "the API only: choosing an SDK is the application's part"},
@@ -73,7 +77,10 @@ var brings = map[string]string{
 	"github.com/redis/go-redis/v9":   "github.com/cespare/xxhash/v2 go.uber.org/atomic golang.org/x/sys",
 	"github.com/stretchr/testify":    "github.com/davecgh/go-spew github.com/pmezard/go-difflib gopkg.in/yaml.v3",
 	"go.opentelemetry.io/otel":       "github.com/cespare/xxhash/v2 github.com/go-logr/logr github.com/go-logr/stdr go.opentelemetry.io/auto/sdk",
-	"google.golang.org/grpc":         "golang.org/x/net golang.org/x/sys golang.org/x/text",
+	"go.etcd.io/etcd/client/v3": "go.etcd.io/etcd/client/pkg/v3 github.com/coreos/go-semver github.com/coreos/go-systemd/v22 github.com/gogo/protobuf " +
+		"github.com/golang/protobuf go.uber.org/atomic go.uber.org/multierr go.uber.org/zap google.golang.org/genproto/googleapis/api " +
+		"google.golang.org/genproto/googleapis/rpc google.golang.org/protobuf",
+	"google.golang.org/grpc": "golang.org/x/net golang.org/x/sys golang.org/x/text",
 }
 
 // mayTest reports whether a package may use the package testing outside its tests.
@@ -81,5 +88,5 @@ func mayTest(pkg string) bool {
 	if strings.HasPrefix(pkg, "internal/command/") {
 		return pkg == "internal/command/clitest"
 	}
-	return pkg == "guard/guardtest" || strings.HasPrefix(pkg, "internal/testenv/")
+	return pkg == "guard/guardtest" || pkg == "guard/etcdstore/internal/etcdtest" || strings.HasPrefix(pkg, "internal/testenv/")
 }
