@@ -2,6 +2,7 @@ package safesql
 
 import (
 	"context"
+	"database/sql"
 	"database/sql/driver"
 	"errors"
 
@@ -12,6 +13,7 @@ import (
 // database/sql would. database/sql never uses a connection, or what belongs to it, concurrently.
 type conn struct {
 	inner  driver.Conn
+	lent   *sql.Conn // It owns inner, see connector.
 	broken error // the panic after which its state is unknown
 }
 
@@ -28,7 +30,11 @@ func (c *conn) call(f func() error) (err error) {
 	return f()
 }
 
-func (c *conn) Close() error { return c.call(c.inner.Close) }
+func (c *conn) Close() (err error) {
+	defer c.recover(&err)
+	_ = c.lent.Raw(func(any) error { return driver.ErrBadConn }) // This closes inner.
+	return nil
+}
 
 func (c *conn) IsValid() (valid bool) {
 	defer c.recover(new(error))

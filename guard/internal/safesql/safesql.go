@@ -9,7 +9,6 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
-	"io"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
@@ -21,45 +20,36 @@ const panicked = "panic"
 // types of [driver.Value], since the driver's own conversions are hidden.
 func Open(name, dsn string) (_ *sql.DB, err error) {
 	defer storekit.Recover(panicked, &err)
-	plain, err := sql.Open(name, dsn) // There is no other way to look up a driver. It does not connect.
+	plain, err := sql.Open(name, dsn)
 	if err != nil {
 		return nil, err
 	}
-	c := connector{driver: plain.Driver(), dsn: dsn}
-	_ = plain.Close()
-	if d, ok := c.driver.(driver.DriverContext); ok {
-		if c.inner, err = d.OpenConnector(dsn); err != nil {
-			return nil, err
-		}
-	}
-	return sql.OpenDB(c), nil
+	return sql.OpenDB(connector{plain}), nil
 }
 
-type connector struct {
-	driver driver.Driver
-	dsn    string
-	inner  driver.Connector // It is nil if the driver has none.
-}
+// connector takes its connections from an ordinary database, which is the only way to reach the driver
+// that is registered under a name. [sql.DB.Driver] may return the driver inside the user's wrapper,
+// whose settings, such as a schema, would then be lost.
+//
+// That database has no limit and keeps no idle connection. So it calls the driver only to connect and
+// to close, on the caller's goroutine, and a panic there costs it nothing.
+type connector struct{ plain *sql.DB }
 
-func (c connector) Driver() driver.Driver { return c.driver }
+func (c connector) Driver() driver.Driver { return c.plain.Driver() }
 
 func (c connector) Connect(ctx context.Context) (_ driver.Conn, err error) {
 	defer storekit.Recover(panicked, &err)
-	var inner driver.Conn
-	if c.inner != nil {
-		inner, err = c.inner.Connect(ctx)
-	} else {
-		inner, err = c.driver.Open(c.dsn)
-	}
+	lent, err := c.plain.Conn(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return &conn{inner: inner}, nil
+	safe := &conn{lent: lent}
+	// The driver's connection is used beyond Raw. That is safe only because nothing else has lent,
+	// and database/sql does not touch a connection while it is checked out.
+	return safe, lent.Raw(func(inner any) error {
+		safe.inner = inner.(driver.Conn)
+		return nil
+	})
 }
 
-func (c connector) Close() error {
-	if closer, ok := c.inner.(io.Closer); ok {
-		return storekit.Call(panicked, closer.Close)
-	}
-	return nil
-}
+func (c connector) Close() error { return storekit.Call(panicked, c.plain.Close) }

@@ -118,3 +118,40 @@ func TestAPanicOnAGoroutineOfThePoolCostsAnError(t *testing.T) {
 		assert.True(t, storekit.IsPanic(<-failed))
 	})
 }
+
+// wrapper returns the connector of another driver, as one does that only adds a setting to the DSN.
+type wrapper struct {
+	driver.Driver
+	connector *innerConnector
+}
+
+func (w wrapper) OpenConnector(string) (driver.Connector, error) { return w.connector, nil }
+
+type innerConnector struct{ open, connects, closes int }
+
+func (*innerConnector) Driver() driver.Driver { return new(fake) }
+func (c *innerConnector) Close() error        { c.closes++; return nil }
+
+func (c *innerConnector) Connect(context.Context) (driver.Conn, error) {
+	c.open++
+	c.connects++
+	return countedConn{new(fake), &c.open}, nil
+}
+
+type countedConn struct {
+	*fake
+	open *int
+}
+
+func (c countedConn) Close() error { *c.open--; return nil }
+
+func TestTheRegisteredDriverMakesTheConnectionsAndAllAreClosed(t *testing.T) {
+	name, c := rand.Text(), new(innerConnector)
+	sql.Register(name, wrapper{connector: c})
+	db, err := safesql.Open(name, "")
+	require.NoError(t, err)
+	require.NoError(t, useAll(db))
+	assert.Equal(t, innerConnector{open: 1, connects: 1}, *c)
+	require.NoError(t, db.Close())
+	assert.Equal(t, innerConnector{connects: 1, closes: 1}, *c)
+}
