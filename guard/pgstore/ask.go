@@ -21,7 +21,7 @@ func (s *Store) ask(ctx context.Context, query string, args []any, answer ...any
 	return s.explain(ctx, storekit.Await(ctx, func() error {
 		ctx, stop := linger(ctx)
 		defer stop()
-		return s.query(ctx, query, args, [][]any{answer})
+		return s.query(ctx, query, func() ([]any, [][]any) { return args, [][]any{answer} })
 	}))
 }
 
@@ -33,9 +33,12 @@ func linger(ctx context.Context) (context.Context, context.CancelFunc) {
 	return longer, func() { stop(); cancel() }
 }
 
-// query sends a statement that returns a row for each of answers. It returns when ctx ends, or when
-// its connection turns out to be dead.
-func (s *Store) query(ctx context.Context, query string, args []any, answers [][]any) error {
+// binder returns the arguments of a statement, and for each of its rows where to scan it. It is called
+// once there is a connection, which may be after the statement's caller has returned.
+type binder func() (args []any, answers [][]any)
+
+// query sends a statement. It returns when ctx ends, or when its connection turns out to be dead.
+func (s *Store) query(ctx context.Context, query string, bind binder) error {
 	db := s.pool.now.Load()
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
@@ -45,7 +48,7 @@ func (s *Store) query(ctx context.Context, query string, args []any, answers [][
 		}
 	})
 	return storekit.Await(ctx, func() error {
-		err := s.send(ctx, db, query, args, answers)
+		err := s.send(ctx, db, query, bind)
 		if ctx.Err() == nil { // else nobody waited long enough to know
 			doubt.Stop()
 		}
@@ -55,12 +58,13 @@ func (s *Store) query(ctx context.Context, query string, args []any, answers [][
 
 // send sends a statement once. A *sql.DB would send it again if the connection broke, and a release
 // that was carried out would look like a lost lock.
-func (s *Store) send(ctx context.Context, db *sql.DB, query string, args []any, answers [][]any) error {
+func (s *Store) send(ctx context.Context, db *sql.DB, query string, bind binder) error {
 	conn, wasIdle, err := s.pool.checkOut(ctx, db)
 	if err != nil {
 		s.pool.backOff()
 		return &connectError{err}
 	}
+	args, answers := bind()
 	sent := time.Now()
 	if err = s.scan(ctx, conn, query, args, answers); err == nil {
 		s.pool.checkIn(db, conn, time.Since(sent))

@@ -5,7 +5,6 @@ import (
 	"container/list"
 	"context"
 	"encoding/json"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -52,7 +51,10 @@ type call struct {
 	leave  func() // tells its statement that nobody waits for this call; nil while it is in the queue
 	done   chan error
 
-	sent       bool          // A statement with this call got a connection.
+	// verb.mu protects these two.
+	sent bool // A statement with this call got a connection.
+	over bool // Its caller has returned, so it must not be sent if it has not been.
+
 	replicated bool          // Its commit had to wait for a standby.
 	took       time.Duration // of its statement
 }
@@ -83,19 +85,25 @@ func (v *verb) submit(ctx context.Context, c *call) (sent bool, err error) {
 	queued := v.queue.PushBack(c)
 	v.sendLocked()
 	v.mu.Unlock()
+	answered := false
 	select {
-	case err := <-c.done:
-		return c.sent, v.store.explain(ctx, err)
+	case err = <-c.done:
+		answered = true
 	case <-ctx.Done():
+		err = ctx.Err()
 	}
+	err = v.store.explain(ctx, err)
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if c.leave != nil {
+	c.over = true
+	switch {
+	case answered:
+	case c.leave != nil:
 		c.leave()
-	} else {
+	default:
 		v.queue.Remove(queued)
 	}
-	return c.leave != nil, v.store.explain(ctx, ctx.Err())
+	return c.sent, err
 }
 
 // sendLocked sends what has gathered, if there is a place for one more statement. The place is free
@@ -152,23 +160,11 @@ func (v *verb) sendLocked() {
 // send sends a statement. What the server refuses may be the fault of a single call, so then each goes
 // alone. So it does if a row is locked: those that the statement has locked already are in others' way.
 func (v *verb) send(ctx context.Context, batch []*call) {
-	lists, answers, patience := make([][]any, len(batch)), make([][]any, len(batch)), "5s"
-	for i, c := range batch {
-		lists[i], answers[i] = append([]any{c.name}, c.args...), append(slices.Clip(c.answer), &c.replicated)
-	}
-	if len(batch) > 1 {
-		patience = "300ms"
-	}
 	sent := time.Now()
-	text, err := json.Marshal(lists)
-	if err == nil {
-		err = v.store.query(ctx, v.query, []any{string(text), patience}, answers)
-	}
-	_, unconnected := errors.AsType[*connectError](err)
+	err := v.store.query(ctx, v.query, func() ([]any, [][]any) { return v.bind(batch) })
 	var alone sync.WaitGroup
 	defer alone.Wait()
 	for i, c := range batch {
-		c.sent = c.sent || !unconnected
 		if len(batch) > 1 && err != nil && mayBeOneCall(err) {
 			alone.Go(func() { v.send(ctx, batch[i:i+1]) })
 		} else {
@@ -176,4 +172,23 @@ func (v *verb) send(ctx context.Context, batch []*call) {
 			c.done <- err
 		}
 	}
+}
+
+// bind marks the calls as sent, except those whose callers have left while there was no connection.
+func (v *verb) bind(batch []*call) (args []any, answers [][]any) {
+	lists, patience := make([][]any, 0, len(batch)), "5s"
+	answers = make([][]any, 0, len(batch))
+	v.mu.Lock()
+	for _, c := range batch {
+		if c.sent = c.sent || !c.over; c.sent {
+			lists = append(lists, append([]any{c.name}, c.args...))
+			answers = append(answers, append(slices.Clip(c.answer), &c.replicated))
+		}
+	}
+	v.mu.Unlock()
+	if len(batch) > 1 {
+		patience = "300ms"
+	}
+	text, _ := json.Marshal(lists) //nolint:errchkjson // The arguments are strings, numbers and booleans.
+	return []any{string(text), patience}, answers
 }

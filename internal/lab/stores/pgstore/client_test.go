@@ -2,9 +2,13 @@ package pgstore_test
 
 import (
 	"context"
+	"crypto/rand"
+	"database/sql"
+	"database/sql/driver"
 	"testing"
 
 	"github.com/jackc/pgx/v5/stdlib"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard/pgstore"
@@ -50,4 +54,42 @@ func TestARequestThatWasNeverSentLeavesNothingToRelease(t *testing.T) {
 	for _, driver := range []string{"pgx", "postgres"} {
 		clienttest.NothingToRelease(t, newStore(t, driver, "postgres://app@"+clienttest.ClosedAddress(t)+"/shop?sslmode=disable"))
 	}
+}
+
+// The driver is slow to connect, and does so although the caller has left.
+func TestACallerThatLeavesBeforeThereIsAConnectionSendsNothing(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	left, calls := make(chan struct{}), make(chan any, 1)
+	d := watched{onOpen: func() { cancel(); <-left }, onQuery: func(arg any) { calls <- arg }}
+	_, err := newStore(t, d.register(), start(t)).Acquire(ctx, clienttest.Request())
+	close(left)
+	require.ErrorIs(t, err, context.Canceled)
+	assert.True(t, clienttest.NeverSent(err), "%v", err)
+	assert.Equal(t, "[]", <-calls, "the statement must have no call")
+}
+
+// watched is pgx, as a driver and as a connection. It does not ping a connection before it reuses it.
+type watched struct {
+	driver.Conn
+	onOpen  func()
+	onQuery func(firstArg any)
+}
+
+func (w watched) register() string {
+	name := rand.Text()
+	sql.Register(name, w)
+	return name
+}
+
+func (w watched) Open(dsn string) (_ driver.Conn, err error) {
+	w.onOpen()
+	w.Conn, err = stdlib.GetDefaultDriver().Open(dsn)
+	return w, err
+}
+
+func (w watched) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
+	w.onQuery(args[0].Value)
+	return w.Conn.(driver.QueryerContext).QueryContext(ctx, query, args)
 }

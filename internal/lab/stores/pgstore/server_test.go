@@ -108,12 +108,19 @@ func TestACallEndsWithItsContextWhileTheServerIsSilent(t *testing.T) {
 // The name would be blocked for a TTL.
 func TestALateRequestOfAReleasedOwnerGetsNothing(t *testing.T) {
 	dsn := start(t)
-	s := newStore(t, "pgx", dsn)
+	sent := make(chan struct{}, 8)
+	s := newStore(t, watched{onOpen: func() {}, onQuery: func(any) { sent <- struct{}{} }}.register(), dsn)
 	_, err := s.Acquire(t.Context(), request("other"))
 	require.NoError(t, err)
+	<-sent
 	freeze(t, dsn)
 	r := request("x")
-	cutOff(t, func(ctx context.Context) error { _, err := s.Acquire(ctx, r); return err })
+	cutOff(t, func(limited context.Context) error {
+		ctx, cancel := context.WithCancelCause(t.Context()) // It must not end before the request is sent.
+		context.AfterFunc(limited, func() { <-sent; cancel(context.Cause(limited)) })
+		_, err := s.Acquire(ctx, r)
+		return err
+	})
 	l, err := s.Acquire(t.Context(), r)
 	require.NoError(t, err)
 	require.NoError(t, s.Release(t.Context(), l))
