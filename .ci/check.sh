@@ -71,11 +71,12 @@ servers() { bash .ci/servers.sh; }
 
 clientgo() { make clientgo; }
 
-# The timing step plays on the other stores. The control group must then show two holders.
+# The timing step plays on the other stores. The control group must then show two holders, which on
+# MySQL only about one play in ten does.
 lottery() {
 	local play=(go run -C internal/lab ./faults lottery -seed "${HOLDFAST_TEST_SEED:-1}" -memory 0 -redis 0 -postgres 0 -etcd 0) status=0
 	"${play[@]}" -mysql 40 -mariadb 0 -kubernetes 0 -logs || status=1
-	"${play[@]}" -mysql 12 -mariadb 12 -kubernetes 12 -control || status=1
+	"${play[@]}" -mysql 100 -mariadb 60 -kubernetes 24 -control || status=1
 	return $status
 }
 
