@@ -59,35 +59,29 @@ func (e unsent) Unwrap() error { return e.error }
 // Refused tells that nothing has to be undone.
 func (unsent) Refused() bool { return true }
 
+// recovered turns a panic into a [panicError], and also one that the store has recovered itself. The
+// error of a quorum is permanent only if a majority has failed, so a single node's panic stays an outage.
 func recovered(err *error) {
 	if p := recover(); p != nil {
 		slog.Error("guard: the store panicked", "panic", p, "stack", string(debug.Stack()))
-		*err = &panicError{p}
+		*err = &panicError{fmt.Errorf("%w: panic: %v", ErrUnavailable, p)}
+	} else if *err != nil && permanent(*err) && errors.As(*err, new(interface{ Panicked() })) {
+		*err = &panicError{*err}
 	}
 }
 
-// panicError is an [ErrUnavailable] for a request that ended in a panic. It may have
-// been granted.
-type panicError struct{ value any }
+// panicError is an [ErrUnavailable] for a request that ended in a panic. It may have been granted, and
+// the next one may succeed. It ends a wait for a lock, but is otherwise an outage.
+type panicError struct{ error }
 
-// Error says what the panic was about.
-func (e *panicError) Error() string        { return fmt.Sprintf("%v: panic: %v", ErrUnavailable, e.value) }
-func (e *panicError) Is(target error) bool { return target == ErrUnavailable }
-func (e *panicError) ErrorType() string    { return "unavailable" }
+func (e *panicError) Unwrap() error   { return e.error }
+func (*panicError) ErrorType() string { return "unavailable" }
 
-// Permanent makes the call fail at once.
-func (e *panicError) Permanent() bool { return true }
+// Permanent overrides the store's error, or one panic would end a job's replica for good.
+func (*panicError) Permanent() bool { return false }
 
-// Panicked is for fromPanic.
-func (*panicError) Panicked() {}
-
-// fromPanic reports whether a request ended in a panic, which was recovered here or by package
-// storekit inside a store. Its error is permanent, but its outcome is unknown.
 func fromPanic(err error) bool {
-	_, is := errors.AsType[interface {
-		error
-		Panicked()
-	}](err)
+	_, is := errors.AsType[*panicError](err)
 	return is
 }
 

@@ -65,7 +65,7 @@ func WatchHolder(ctx context.Context, n Name) iter.Seq2[State, error] {
 		var last *State
 		for {
 			s, _, err := Holder(ctx, n)
-			if err != nil && (ctx.Err() != nil || !again(err)) {
+			if err != nil && (ctx.Err() != nil || !curable(err)) {
 				yield(State{}, err)
 				return
 			}

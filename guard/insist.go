@@ -28,7 +28,7 @@ func (g *core) insist(ctx context.Context, name string, request func(context.Con
 		case silent:
 			limit *= 2
 			last = moreTelling(last, g.outage(name, began, nil))
-		case !again(err):
+		case !curable(err):
 			return err
 		default:
 			last = moreTelling(last, err)

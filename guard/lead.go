@@ -45,7 +45,7 @@ func Lead(ctx context.Context, n Name, fn func(context.Context) error) error {
 		switch {
 		case stood && !(failed && lost): // it has resigned; else the release found the lease gone
 			return err
-		case failed && permanent(own), ctx.Err() != nil, !lost && !again(err): // another term would end the same way
+		case failed && permanent(own), ctx.Err() != nil, !lost && !curable(err): // another term would end the same way
 			return err
 		}
 		pause(ctx, time.Second/4) // MaxWaiters and Backoff may have refused it at once

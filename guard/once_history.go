@@ -30,7 +30,7 @@ func (h history) storeTime(t time.Time) time.Time { return h.clock.Add(t.Sub(h.l
 func unsupported(err error) bool { return permanent(err) && !errors.Is(err, ErrLost) }
 
 // twice repeats a refused request once. A missing right is refused again, unlike a request that has
-// met a panic in a hook or a change of the password, although all these errors are permanent.
+// met a change of the password, although both errors are permanent.
 func twice(request func() error) error {
 	if err := request(); !unsupported(err) || errors.Is(err, ErrUnsupported) {
 		return err

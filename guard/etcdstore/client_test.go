@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
@@ -17,6 +18,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/etcdstore"
 	"github.com/holdfast-go/holdfast/guard/etcdstore/internal/etcdtest"
 	"github.com/holdfast-go/holdfast/internal/testenv/clienttest"
+	"github.com/holdfast-go/holdfast/retry"
 )
 
 type faultyWatcher struct {
@@ -108,6 +110,21 @@ func TestFaultsOfTheClient(t *testing.T) {
 		})
 	}
 	run("a grant before a panic is released", func(t *testing.T, p clienttest.Pair) { p.GrantBeforePanicIsReleased(t) })
+	run("a grant before a change of the password is released", func(t *testing.T, p clienttest.Pair) {
+		p.GrantBeforeRefusalIsReleased(t, rpctypes.ErrGRPCPermissionDenied)
+	})
+	run("a waiter that has lost its right goes on being released", func(t *testing.T, p clienttest.Pair) {
+		_, err := p.Healthy.Acquire(t.Context(), request("denied"))
+		require.NoError(t, err)
+		r := request("denied")
+		r.Queue = true
+		_, err = p.Faulty.Acquire(t.Context(), r)
+		require.ErrorIs(t, err, guard.ErrHeld)
+		p.Faults.Refuse(rpctypes.ErrGRPCPermissionDenied)
+		err = p.Faulty.Release(t.Context(), guard.Lease{Request: r})
+		require.ErrorIs(t, err, guard.ErrUnavailable)
+		assert.False(t, retry.IsPermanent(err))
+	})
 	run("a grant with a lost answer is released", func(t *testing.T, p clienttest.Pair) { p.GrantWithLostAnswerIsReleased(t) })
 	run("so is one that was requested without a read", func(t *testing.T, p clienttest.Pair) {
 		for range 8 { // After that many free names the store leaves out the read.

@@ -173,7 +173,7 @@ func (s *Store) Release(ctx context.Context, l guard.Lease) error {
 	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	if l.Token == 0 {
-		return s.abandon(ctx, l.Owner)
+		return storekit.ForRelease(s.abandon(ctx, l.Owner))
 	}
 	p, g := s.grantOf(l)
 	if g == nil {

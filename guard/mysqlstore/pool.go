@@ -82,7 +82,7 @@ func (p *pool) run(ctx context.Context, statement func() error) error {
 	case unprepared.MatchString(err.Error()):
 		return fmt.Errorf("%w: run mysqlstore.Schema in a migration, and GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast: %w", guard.ErrUnsupported, err)
 	case refused.MatchString(err.Error()), mistyped.MatchString(err.Error()), !p.reached.Load() && untrusted.MatchString(err.Error()):
-		return storekit.Permanent(err)
+		return storekit.MaybeGranted(storekit.Permanent(err)) // database/sql may have sent it on another connection before.
 	}
 	p.dropIdle()
 	return err

@@ -110,6 +110,9 @@ func (s *Store) Acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 	if err != nil && !anySent {
 		return guard.Lease{}, storekit.NeverSent(err)
 	}
+	if err != nil && s.late.Has(r.Owner) {
+		return guard.Lease{}, storekit.MaybeGranted(err)
+	}
 	if err != nil {
 		return guard.Lease{}, err
 	}

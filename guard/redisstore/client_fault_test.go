@@ -79,6 +79,11 @@ func (w faultyWrapper) PoolStats() *redis.PoolStats {
 	return w.UniversalClient.PoolStats()
 }
 
+type passwordError struct{}
+
+func (passwordError) Error() string { return "WRONGPASS invalid username-password pair" }
+func (passwordError) RedisError()   {}
+
 func TestFaultsOfTheClient(t *testing.T) {
 	t.Parallel()
 	run := func(name string, wrapped bool, test func(*testing.T, clienttest.Pair)) {
@@ -126,6 +131,9 @@ func TestFaultsOfTheClient(t *testing.T) {
 		refused(t, p.Faulty, clienttest.Request())
 	})
 	run("a grant before a panic is released", false, func(t *testing.T, p clienttest.Pair) { p.GrantBeforePanicIsReleased(t) })
+	run("a grant before a change of the password is released", false, func(t *testing.T, p clienttest.Pair) {
+		p.GrantBeforeRefusalIsReleased(t, passwordError{})
+	})
 	run("a grant with a lost answer is released", false, func(t *testing.T, p clienttest.Pair) { p.GrantWithLostAnswerIsReleased(t) })
 }
 

@@ -43,11 +43,16 @@ func (s *Store) acquireToKeep(ctx context.Context, r guard.Request, sub *subscri
 	return l, nil
 }
 
-func (s *Store) acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
+func (s *Store) acquire(ctx context.Context, r guard.Request) (l guard.Lease, err error) {
 	if grace := s.graceSeconds(r); grace > 0 {
-		return s.acquireAfterGrace(ctx, r, grace)
+		l, err = s.acquireAfterGrace(ctx, r, grace)
+	} else {
+		l, err = s.take(ctx, r, 0)
 	}
-	return s.take(ctx, r, 0)
+	if err != nil && s.late.Has(r.Owner) {
+		err = storekit.MaybeGranted(err)
+	}
+	return l, err
 }
 
 // take asks for a lease, which the scripts grant only if the server has been up for grace seconds.

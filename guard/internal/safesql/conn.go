@@ -14,7 +14,7 @@ import (
 type conn struct {
 	inner  driver.Conn
 	lent   *sql.Conn // It owns inner, see connector.
-	broken error // the panic after which its state is unknown
+	broken error     // the panic after which its state is unknown
 }
 
 // recover must be deferred directly.

@@ -57,6 +57,20 @@ func NeverSent(err error) error {
 	return &Error{err: err, permanent: retry.IsPermanent(err), neverSent: true}
 }
 
+// MaybeGranted marks the error of an Acquire of which an earlier copy may have arrived. A Guard then releases
+// the lease even if the error is permanent, as after a change of the password between the copies.
+func MaybeGranted(err error) error {
+	if !retry.IsPermanent(err) {
+		return err
+	}
+	return unansweredError{err}
+}
+
+type unansweredError struct{ error }
+
+func (e unansweredError) Unwrap() error    { return e.error }
+func (unansweredError) MaybeGranted() bool { return true }
+
 // IsNeverSent reports whether the error of any store says that there is nothing to release.
 func IsNeverSent(err error) bool {
 	var r interface{ Refused() bool }

@@ -23,7 +23,7 @@ func Call(what string, f func() error) (err error) {
 }
 
 // Recovered logs a panic with its stack, and returns a [Permanent] error with the text "what: value".
-// Unlike other permanent errors it leaves the outcome unknown, so a Guard releases what may have been granted.
+// A store does not repeat such a request. A Guard takes its outcome for unknown, and the error for an outage.
 func Recovered(what string, value any) error {
 	slog.Error("guard: the client of a store panicked", "panic", value, "stack", string(debug.Stack()))
 	return Permanent(&panicError{fmt.Sprintf("%s: %v", what, value)})

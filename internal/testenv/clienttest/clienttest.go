@@ -58,6 +58,16 @@ func (f *Faults) PanicAt(step string) {
 	})
 }
 
+// Refuse makes every request fail with err before it is sent, until [Faults.Mend].
+func (f *Faults) Refuse(err error) {
+	f.follow(func(step string) error {
+		if step == Send {
+			return err
+		}
+		return nil
+	})
+}
+
 // AwaitPanic returns once the client has panicked since the last [Faults.PanicAt].
 func (f *Faults) AwaitPanic(t *testing.T) {
 	t.Helper()
@@ -187,7 +197,8 @@ func (p Pair) GrantBeforePanicIsReleased(t *testing.T) {
 	t.Helper()
 	var panicked atomic.Bool
 	p.failedTryIsUndone(t, func(step string) error {
-		if step == Answer && p.taken(t) && !panicked.Swap(true) {
+		if step == Answer && p.taken(t) { // A single panic could hit a request of the store's background work instead.
+			panicked.Store(true)
 			panic(PanicText)
 		}
 		return nil
@@ -199,11 +210,18 @@ func (p Pair) GrantBeforePanicIsReleased(t *testing.T) {
 // the server has refused every later connection. The last copy of the request was never sent then.
 func (p Pair) GrantWithLostAnswerIsReleased(t *testing.T) {
 	t.Helper()
+	p.GrantBeforeRefusalIsReleased(t, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED})
+}
+
+// GrantBeforeRefusalIsReleased is the same with another error for the later requests, such as that of a
+// changed password.
+func (p Pair) GrantBeforeRefusalIsReleased(t *testing.T, refusal error) {
+	t.Helper()
 	var down atomic.Bool
 	p.failedTryIsUndone(t, func(step string) error {
 		switch {
 		case down.Load() && (step == Connect || step == Send):
-			return &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+			return refusal
 		case step == Answer && p.taken(t):
 			down.Store(true)
 			return io.ErrUnexpectedEOF

@@ -46,9 +46,12 @@ func TestPostgreSQLConnectsThroughTheRegisteredWrapper(t *testing.T) {
 	sqltest.Open(t, "pgx", dsn, "CREATE SCHEMA tenant;"+pgstore.Schema())
 	sqltest.Open(t, wrapper, dsn, pgstore.Schema())
 	name := func(driver, dsn string) guard.Name {
-		s := guard.Must(pgstore.Open(driver, dsn))
+		s, err := pgstore.Open(driver, dsn)
+		require.NoError(t, err)
 		t.Cleanup(func() { _ = s.Close() })
-		return guard.Must(guard.New(s)).Name("x")
+		g, err := guard.New(s)
+		require.NoError(t, err)
+		return g.Name("x")
 	}
 
 	require.NoError(t, guard.Do(t.Context(), name("pgx", dsn+tenant), func(context.Context) error {
@@ -63,7 +66,8 @@ func TestMySQLConnectsThroughTheRegisteredWrapper(t *testing.T) {
 	dsn = dsn[:len(dsn)-len(mysqlserver.Database)]
 	wrapper := editing(&mysql.MySQLDriver{}, mysqlserver.Database)
 	sqltest.Open(t, wrapper, dsn, mysqlstore.Schema())
-	s := guard.Must(mysqlstore.Open(wrapper, dsn))
+	s, err := mysqlstore.Open(wrapper, dsn)
+	require.NoError(t, err)
 	defer s.Close()
 	require.NoError(t, s.Check(t.Context()))
 }

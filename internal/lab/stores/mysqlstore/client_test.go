@@ -36,6 +36,9 @@ func TestFaultsOfTheDriver(t *testing.T) {
 		})
 		run("a waiter outlives a panic of a poll", func(t *testing.T, p clienttest.Pair) { p.WaiterOutlivesPanic(t, clienttest.Send, false) })
 		run("a grant before a panic is released", func(t *testing.T, p clienttest.Pair) { p.GrantBeforePanicIsReleased(t) })
+		run("a grant before a change of the password is released", func(t *testing.T, p clienttest.Pair) {
+			p.GrantBeforeRefusalIsReleased(t, &mysql.MySQLError{Number: 1045, SQLState: [5]byte([]byte("28000")), Message: "Access denied"})
+		})
 		run("a grant with a lost answer is released", func(t *testing.T, p clienttest.Pair) { p.GrantWithLostAnswerIsReleased(t) })
 		run("a grant whose caller has left was sent", func(t *testing.T, p clienttest.Pair) { p.GrantAfterCancelIsNotNeverSent(t) })
 	})

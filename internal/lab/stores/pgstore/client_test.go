@@ -7,6 +7,7 @@ import (
 	"database/sql/driver"
 	"testing"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -45,6 +46,9 @@ func TestFaultsOfTheDriver(t *testing.T) {
 	run("a waiter outlives a panic of a poll", func(t *testing.T, p clienttest.Pair) { p.WaiterOutlivesPanic(t, clienttest.Send, false) })
 	run("a waiter outlives a panic of Listen", func(t *testing.T, p clienttest.Pair) { p.WaiterOutlivesPanic(t, "Listen", true) })
 	run("a grant before a panic is released", func(t *testing.T, p clienttest.Pair) { p.GrantBeforePanicIsReleased(t) })
+	run("a grant before a change of the password is released", func(t *testing.T, p clienttest.Pair) {
+		p.GrantBeforeRefusalIsReleased(t, &pgconn.PgError{Severity: "FATAL", Code: "28P01", Message: "password authentication failed"})
+	})
 	run("a grant with a lost answer is released", func(t *testing.T, p clienttest.Pair) { p.GrantWithLostAnswerIsReleased(t) })
 	run("a grant whose caller has left was sent", func(t *testing.T, p clienttest.Pair) { p.GrantAfterCancelIsNotNeverSent(t) })
 }
