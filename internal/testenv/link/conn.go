@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -153,11 +152,8 @@ func (c *Conn) write(d Direction, p packet, last time.Time) bool {
 		stalled, delay, gap, changed := c.link.state(d, len(p.bytes))
 		wait := time.Until(later(p.at.Add(delay), last.Add(gap)))
 		if !stalled && wait <= 0 {
-			rest, more := c.put(d, p)
+			more := c.put(d, p)
 			c.link.delivering.RUnlock()
-			if p.bytes = rest; len(rest) > 0 {
-				continue
-			}
 			return more
 		}
 		c.link.delivering.RUnlock()
@@ -174,22 +170,18 @@ func (c *Conn) write(d Direction, p packet, last time.Time) bool {
 	}
 }
 
-// put returns the bytes that the peer has not taken within a moment. A frozen peer takes none, and
-// must not keep the link's mode from changing.
-func (c *Conn) put(d Direction, p packet) (rest []byte, more bool) {
+func (c *Conn) put(d Direction, p packet) bool {
 	if p.reset {
 		c.abort()
-		return nil, false
+		return false
 	}
 	if len(p.bytes) == 0 {
 		_ = c.ends[d].CloseWrite() // the other side may be gone already
-		return nil, false
+		return false
 	}
-	_ = c.ends[d].SetWriteDeadline(time.Now().Add(100 * time.Millisecond)) // If it is closed, Write says so.
-	n, err := c.ends[d].Write(p.bytes)
-	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+	if _, err := c.ends[d].Write(p.bytes); err != nil {
 		c.push(1-d, packet{reset: true}) // the sender learns it as slowly as anything else
-		return nil, false
+		return false
 	}
-	return p.bytes[n:], true
+	return true
 }

@@ -49,6 +49,9 @@ func (l *Link) Throttle(bytes int) {
 // open, but no byte arrives on either side, and no end of a connection. As TCP
 // would, the link keeps what is sent and delivers it after [Link.Pass], even
 // when the sender has closed its connection by then.
+//
+// Like every change of mode, Stall first waits for the write that is in progress, so that it never
+// splits a request. It therefore blocks while a frozen peer's buffers are full.
 func (l *Link) Stall() {
 	l.change(func(m *mode) { m.stalled = [2]bool{true, true} })
 }
