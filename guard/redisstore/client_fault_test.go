@@ -141,19 +141,21 @@ func TestAPanicOfANodeOfAClusterCostsAnError(t *testing.T) {
 	t.Parallel()
 	server, f := redistest.Start(t), new(clienttest.Faults)
 	addr := server.Client(t).Options().Addr
-	rdb := redis.NewClusterClient(&redis.ClusterOptions{ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) {
-		return []redis.ClusterSlot{{End: 16383, Nodes: []redis.ClusterNode{{Addr: addr}}}}, f.At("Slots")
-	}})
-	defer rdb.Close()
-	rdb.OnNewNode(func(node *redis.Client) { node.AddHook(faultyHook{f}) })
-	s := newStore(t, rdb)
+	open := func() clienttest.Store { // go-redis 9.24 never loads its slots again after a panic in that load.
+		rdb := redis.NewClusterClient(&redis.ClusterOptions{ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) {
+			return []redis.ClusterSlot{{End: 16383, Nodes: []redis.ClusterNode{{Addr: addr}}}}, f.At("Slots")
+		}})
+		t.Cleanup(func() { _ = rdb.Close() })
+		rdb.OnNewNode(func(node *redis.Client) { node.AddHook(faultyHook{f}) })
+		return newStore(t, rdb)
+	}
 
 	f.PanicAt("Slots")
 	require.NotPanics(t, func() {
-		assert.ErrorContains(t, s.List(t.Context(), func(guard.State) bool { return true }), clienttest.PanicText)
+		assert.ErrorContains(t, open().List(t.Context(), func(guard.State) bool { return true }), clienttest.PanicText)
 	})
 	f.PanicAt("info")
-	found := s.Diagnose(t.Context())
+	found := open().Diagnose(t.Context())
 	assert.True(t, slices.ContainsFunc(found, func(f guard.Finding) bool {
 		return f.Err != nil && strings.Contains(f.Err.Error(), clienttest.PanicText)
 	}), "%v", found)
