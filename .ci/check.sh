@@ -72,7 +72,7 @@ servers() { bash .ci/servers.sh; }
 clientgo() { make clientgo; }
 
 # The timing step plays on the other stores. The control group must then show two holders, which on
-# MySQL only about one play in ten does.
+# MySQL only about one play in six does.
 lottery() {
 	local play=(go run -C internal/lab ./faults lottery -seed "${HOLDFAST_TEST_SEED:-1}" -memory 0 -redis 0 -postgres 0 -etcd 0) status=0
 	"${play[@]}" -mysql 40 -mariadb 0 -kubernetes 0 -logs || status=1
