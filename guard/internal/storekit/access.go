@@ -1,0 +1,56 @@
+package storekit
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+)
+
+// AccessGrace is how long a server that has served a store may refuse it before that is final. It
+// outlasts the rotation of a password, and still lets a supervisor restart a process with an old one.
+const AccessGrace = 2 * time.Minute
+
+// Access tells a wrong setup from one that is being changed. A server refuses a login in the same way
+// in both cases, so the difference is whether it has accepted the store before.
+//
+// The zero value is ready for use, and its methods may be called concurrently.
+type Access struct {
+	worked       atomic.Bool
+	refusedSince atomic.Pointer[time.Time] // It is nil unless the server has refused since the last success.
+}
+
+// Accepted notes that a request has succeeded. It writes nothing in the usual case.
+func (a *Access) Accepted() {
+	if !a.worked.Load() {
+		a.worked.Store(true)
+	}
+	if a.refusedSince.Load() != nil {
+		a.refusedSince.Store(nil)
+	}
+}
+
+// Worked reports whether any request has succeeded.
+func (a *Access) Worked() bool { return a.worked.Load() }
+
+// Passing notes a refusal, and reports whether it counts as an outage: a request has succeeded, and
+// less than [AccessGrace] has passed since the first refusal after the last success.
+func (a *Access) Passing() bool {
+	if !a.worked.Load() {
+		return false
+	}
+	a.refusedSince.CompareAndSwap(nil, new(time.Now()))
+	since := a.refusedSince.Load()
+	return since == nil || time.Since(*since) < AccessGrace
+}
+
+// Refused notes that the server has refused a login with err. It returns err as an outage while
+// [Access.Passing] holds, and as [Permanent] otherwise.
+func (a *Access) Refused(err error) error {
+	switch {
+	case a.Passing():
+		return Unavailable(err)
+	case a.Worked():
+		return Permanent(fmt.Errorf("refused for two minutes: %w", err))
+	}
+	return Permanent(err)
+}

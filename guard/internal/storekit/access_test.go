@@ -1,0 +1,39 @@
+package storekit_test
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/retry"
+)
+
+func TestRefusalIsAnOutageForTwoMinutesOnceTheStoreHasWorked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var access storekit.Access
+		wrongPassword := errors.New("wrong password")
+		final := func() bool {
+			err := access.Refused(wrongPassword)
+			require.ErrorIs(t, err, wrongPassword)
+			require.ErrorIs(t, err, guard.ErrUnavailable)
+			return retry.IsPermanent(err)
+		}
+		require.True(t, final(), "a store that has never worked")
+
+		for range 2 { // Each success starts the grace anew.
+			access.Accepted()
+			time.Sleep(time.Hour)
+			require.False(t, final(), "the first refusal")
+			time.Sleep(2*time.Minute - 1)
+			require.False(t, final(), "just before the grace ends")
+			time.Sleep(1)
+			require.True(t, final(), "after two minutes")
+			require.ErrorContains(t, access.Refused(wrongPassword), "refused for two minutes")
+		}
+	})
+}
