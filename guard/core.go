@@ -20,6 +20,7 @@ type core struct {
 	renewer              renew.Renewer
 	acquiring, releasing renew.Gate
 	latency              atomic.Int64    // of the last acquisition that the store answered, in ns
+	hasSaved             atomic.Bool     // The Saver has accepted a lease, so no layer hides leases from it.
 	closed               <-chan struct{} // since Close or Shutdown was called
 	end                  context.CancelFunc
 

@@ -154,13 +154,14 @@ func (c *call) save(ctx context.Context, text string, keep time.Duration) error 
 			return err
 		}
 		err = g.insist(ctx, c.name, func(ctx context.Context) (err error) {
-			stored, err = saver.Save(ctx, c.currentLease(), v)
+			switch stored, err = saver.Save(ctx, c.currentLease(), v); {
+			case err == nil:
+				g.hasSaved.Store(true)
+			case errors.Is(err, ErrLost):
+				return c.confirmLoss(ctx, saver, err)
+			}
 			return err
 		})
-		// A renewal ends the work if the lease is gone, and finds out why.
-		if errors.Is(err, ErrLost) && c.term.Valid() && c.term.Renew(ctx) == nil && c.term.Valid() {
-			return errRenamed
-		}
 		if err != nil || c.endWrite(stored) {
 			return err
 		}
@@ -169,6 +170,28 @@ func (c *call) save(ctx context.Context, text string, keep time.Duration) error 
 			return c.lostError()
 		}
 	}
+}
+
+// confirmLoss renews c's lease after saver has reported it as lost. That ends the work if the lease
+// is gone, and finds out why. If the lease stands, saver has read from a server that lags, unless a
+// layer hides the lease from it.
+func (c *call) confirmLoss(ctx context.Context, saver Saver, lost error) error {
+	if !c.term.Valid() {
+		return lost
+	}
+	switch err := c.term.Renew(ctx); {
+	case !c.term.Valid():
+		return lost
+	case err != nil:
+		return err
+	}
+	_, outermost := c.guard.store.(contained).Store.(Saver)
+	if below, ok := saver.(Store); ok && !outermost && !c.guard.hasSaved.Load() {
+		if _, err := below.Renew(ctx, c.currentLease()); errors.Is(err, ErrLost) {
+			return errRenamed
+		}
+	}
+	return errStaleRead
 }
 
 // writes is the state of a call that has loaded or saved a value. Guard.mu protects it.
@@ -215,6 +238,9 @@ func (c *call) currentLease() Lease {
 var (
 	errNoSaver = fmt.Errorf("%w: the store keeps no saved values; a layer around one that does needs guard.Stack or a method Unwrap", ErrUnsupported)
 	errRenamed = fmt.Errorf("%w: a layer that changes names or owners has to implement guard.Saver", ErrUnsupported)
+
+	errStaleRead = fmt.Errorf("%w: the store refuses to save under a lease that still stands; "+
+		"it reads from a server that lags, or a layer changes names or owners but not in Save", ErrUnavailable)
 )
 
 func (g *core) saver() (Saver, error) {
