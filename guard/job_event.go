@@ -25,6 +25,9 @@ const (
 	JobDied      JobKind = "dead"      // It was interrupted, see Classify, or its process died; Err is set.
 	JobMissed    JobKind = "missed"    // Due times were left out, or may have been if Err is set; Missed is set, and Due is the last one.
 
+	// JobAbandoned follows the JobDied of a due time that will not be attempted again; Err is set.
+	JobAbandoned JobKind = "abandoned"
+
 	JobChecked JobKind = "checked" // The record was read or written; Next and LastSuccess are set.
 	JobBlocked JobKind = "blocked" // This replica cannot tell what is due, or cannot run it; Err is set.
 	JobStopped JobKind = "stopped" // job.Run has returned on this replica, or job.Forget has succeeded.
@@ -77,7 +80,7 @@ func (l *logger) Job(ctx context.Context, e JobEvent) {
 		level = slog.LevelDebug
 	case JobDied:
 		msg = "job interrupted"
-	case JobFailed, JobMissed, JobBlocked:
+	case JobFailed, JobMissed, JobAbandoned, JobBlocked:
 	}
 	l.write(ctx, level, msg, func() []slog.Attr {
 		attrs := attrsOf(e.Call, 0, e.Err)

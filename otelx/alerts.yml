@@ -18,6 +18,21 @@ groups:
         annotations:
           summary: "Job {{ $labels.distributed_lock_job_name }} has a {{ $labels.distributed_lock_job_outcome }} run."
 
+      # The next due time may well succeed, so no other rule sees this.
+      - alert: HoldfastJobAbandoned
+        expr: |
+          group by (distributed_lock_job_name) (
+            increase(distributed_lock_job_abandoned_total[15m]) > 0
+            or (
+              distributed_lock_job_abandoned_total > 0
+              unless last_over_time(distributed_lock_job_abandoned_total[1h] offset 15m) > 0
+            )
+          )
+        labels:
+          severity: warning
+        annotations:
+          summary: "Job {{ $labels.distributed_lock_job_name }} has an interrupted run that will not be repeated."
+
       # Any deploy may interrupt a run. That matters only if no repetition succeeds.
       - alert: HoldfastJobInterrupted
         expr: |

@@ -79,7 +79,7 @@ func jobMetricsOf(provider metric.MeterProvider) *jobMetrics {
 type jobMetrics struct {
 	meter             metric.Meter
 	once              sync.Once
-	runs              metric.Int64ObservableCounter
+	runs, abandoned   metric.Int64ObservableCounter
 	lastSuccess, next metric.Float64ObservableGauge
 
 	mu     sync.Mutex
@@ -88,8 +88,9 @@ type jobMetrics struct {
 
 // jobSeries is one job, or all jobs that share a label.
 type jobSeries struct {
-	runs  [len(jobOutcomes)]int64
-	times map[jobKey]jobTimes
+	runs      [len(jobOutcomes)]int64
+	abandoned int64
+	times     map[jobKey]jobTimes
 }
 
 // jobKey keeps the jobs of two observers apart, which may have one name in different stores.
@@ -106,14 +107,17 @@ func (m *jobMetrics) register() {
 	m.runs, err = m.meter.Int64ObservableCounter("distributed_lock.job.runs", metric.WithUnit("{run}"),
 		metric.WithDescription("Attempts and missed due times of a job that this process has recorded."))
 	handle(err)
+	m.abandoned, err = m.meter.Int64ObservableCounter("distributed_lock.job.abandoned", metric.WithUnit("{run}"),
+		metric.WithDescription("Due times whose last attempt was interrupted, and that will not be attempted again."))
+	handle(err)
 	m.lastSuccess, err = m.meter.Float64ObservableGauge("distributed_lock.job.last_success.timestamp", metric.WithUnit("s"),
 		metric.WithDescription("Unix time at which the last successful run ended, on any replica."))
 	handle(err)
 	m.next, err = m.meter.Float64ObservableGauge("distributed_lock.job.next_due.timestamp", metric.WithUnit("s"),
 		metric.WithDescription("Unix time of the first due time that no replica has taken."))
 	handle(err)
-	if m.runs != nil && m.lastSuccess != nil && m.next != nil {
-		_, err = m.meter.RegisterCallback(m.observe, m.runs, m.lastSuccess, m.next)
+	if m.runs != nil && m.abandoned != nil && m.lastSuccess != nil && m.next != nil {
+		_, err = m.meter.RegisterCallback(m.observe, m.runs, m.abandoned, m.lastSuccess, m.next)
 		handle(err)
 	}
 }
@@ -132,6 +136,8 @@ func (m *jobMetrics) record(label string, job jobKey, e guard.JobEvent) {
 	switch outcome := slices.Index(jobOutcomes[:], e.Kind); {
 	case outcome >= 0:
 		s.runs[outcome] += int64(max(e.Missed, 1))
+	case e.Kind == guard.JobAbandoned:
+		s.abandoned++
 	case e.Kind == guard.JobChecked && (label == e.Name || !e.Next.IsZero()):
 		s.times[job] = jobTimes{e.LastSuccess, e.Next}
 	case e.Kind == guard.JobChecked, e.Kind == guard.JobStopped:
@@ -149,6 +155,7 @@ func (m *jobMetrics) observe(_ context.Context, o metric.Observer) error {
 		for i, outcome := range jobOutcomes {
 			o.ObserveInt64(m.runs, s.runs[i], metric.WithAttributes(name, jobOutcomeKey.String(string(outcome))))
 		}
+		o.ObserveInt64(m.abandoned, s.abandoned, metric.WithAttributes(name))
 		var oldest jobTimes
 		for _, t := range s.times {
 			oldest = jobTimes{earlier(oldest.lastSuccess, t.lastSuccess), earlier(oldest.next, t.next)}

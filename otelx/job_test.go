@@ -90,6 +90,17 @@ func TestRunsAreTracedAndCountedFromZero(t *testing.T) {
 	})
 }
 
+func TestOnlyTheLastInterruptionOfADueTimeCountsAsAbandoned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tel, stop := hourlyReplica(t, memstore.New(), func(context.Context) error { return guard.ErrUnavailable })
+		defer stop()
+		time.Sleep(time.Hour + 45*time.Second)
+		assert.Subset(t, tel.values(t), map[string]int64{reportRuns + "dead": 2, "job.abandoned job.name=report": 0})
+		time.Sleep(time.Minute)
+		assert.Subset(t, tel.values(t), map[string]int64{reportRuns + "dead": 3, "job.abandoned job.name=report": 1})
+	})
+}
+
 func TestEachReplicaReportsTheTimesOfAJobUntilItStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, start := memstore.New(), time.Now().Unix()
@@ -126,7 +137,7 @@ func TestManyOrHiddenJobsShareASeries(t *testing.T) {
 		}
 		report(tc.named, guard.JobStopped)
 		got := tc.tel.values(t)
-		assert.Len(t, got, 6*int(tc.named+1))
+		assert.Len(t, got, 7*int(tc.named+1))
 		assert.Equal(t, 1000-tc.named, got["job.runs job.name="+label+" job.outcome=failed"])
 		assert.Equal(t, tc.named+1, got["job.next_due.timestamp job.name="+label], "the oldest of those that have not stopped")
 	}

@@ -40,11 +40,12 @@ func (r *replica) hold(ctx context.Context, decide func(record, time.Time) (deci
 	if err != nil {
 		return result{err: err}
 	}
-	r.unsaved = nil
+	r.unsaved, r.unconfirmed = nil, nil // Under a new lease no earlier save can still arrive.
 	d, err := decide(rec, r.clock.now())
 	if err != nil {
 		return result{err: err}
 	}
+	d.closed = withGivenUp(d.closed, rec.Job.Open, d.record)
 	if !d.run.Due.IsZero() {
 		return r.attempt(ctx, d, overrun.C)
 	}
@@ -81,8 +82,9 @@ func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.T
 
 	o := r.call(ctx, begun, d.run, overrun)
 	ended := r.ended(begun, d.run, o, r.clock.now())
+	news := withGivenUp(ended.Runs[:1], runs.Open{}, ended)
 	if unsaved := r.persist(ctx, ended, nil); unsaved != nil {
-		r.unsaved = &amendment{run.Token, ended, ended.Runs[:1]}
+		r.unsaved, r.unconfirmed = &amendment{run.Token, ended, news}, news
 		r.remember(ended) // If the store has lost the record, this replica alone knows the outcome.
 		unsaved = fmt.Errorf("job: the outcome of %q is not recorded: %w", r.name, unsaved)
 		if o.err != nil && !overran(ctx) { // No other replica can report this error and its stack.
@@ -90,7 +92,9 @@ func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.T
 		}
 		return result{ran: true, runErr: o.err, err: unsaved}
 	}
-	r.report(ctx, ended.Last(), o.err)
+	for _, run := range news {
+		r.report(ctx, run, o.err)
+	}
 	return result{ran: true, runErr: o.err, record: ended}
 }
 
@@ -181,38 +185,6 @@ func (r *replica) persist(ctx context.Context, rec record, closed []runs.Run) er
 		guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobBlocked, Err: err})
 		time.Sleep(minPoll)
 	}
-}
-
-func (r *replica) commit(ctx context.Context, rec record, closed []runs.Run) error {
-	err := rec.save(ctx, r.name)
-	if err == nil {
-		r.committed(ctx, rec, closed)
-	}
-	return err
-}
-
-// committed reports outcomes only once they are stored, so that all replicas together count each once.
-func (r *replica) committed(ctx context.Context, rec record, closed []runs.Run) {
-	for _, run := range closed {
-		r.report(ctx, run, nil)
-	}
-	r.saw(ctx, rec)
-}
-
-func (r *replica) report(ctx context.Context, run runs.Run, err error) {
-	kind := guard.JobKind(run.State)
-	switch {
-	case run.State == runs.Running:
-		kind = guard.JobBegan
-	case run.State == runs.Unknown && run.Missed > 0:
-		kind = guard.JobMissed
-	case run.State == runs.Unknown:
-		kind = guard.JobDied
-	}
-	if err == nil && run.Error != "" {
-		err = errors.New(run.Error)
-	}
-	guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: kind, Due: r.local(run.Due), Attempt: run.Attempt, Missed: run.Missed, Err: err})
 }
 
 // local returns a due time in the zone of the schedule.

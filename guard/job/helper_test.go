@@ -53,6 +53,7 @@ type member struct {
 	locks       *guard.Guard
 	name        guard.Name
 	cut, noSave atomic.Bool
+	cutAtSave   atomic.Bool  // The next save is stored, and the link is cut before its answer.
 	skew, delay atomic.Int64 // added to the store's time, and to each request for the lock
 	loads       atomic.Int64
 	stop        func()
@@ -160,7 +161,12 @@ func (m *member) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.
 	if m.cut.Load() || m.noSave.Load() {
 		return guard.Version{}, guard.ErrUnavailable
 	}
-	return m.Saver.Save(ctx, l, v)
+	version, err := m.Saver.Save(ctx, l, v)
+	if m.cutAtSave.Swap(false) {
+		m.cut.Store(true)
+		return guard.Version{}, guard.ErrUnavailable
+	}
+	return version, err
 }
 
 func (m *member) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) {

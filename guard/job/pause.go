@@ -75,7 +75,7 @@ func edit(ctx context.Context, n guard.Name, change func(d *decision, label stri
 		}
 		d := takeOver(rec, r.clock.now())
 		change(&d, r.about.Label)
-		return r.commit(ctx, d.record, d.closed)
+		return r.commit(ctx, d.record, withGivenUp(d.closed, rec.Job.Open, d.record))
 	})
 }
 

@@ -55,7 +55,8 @@ func (p policy) decide(r record, now time.Time) decision {
 		job.Open, d.changed = runs.Open{}, true
 		d.leaveOut(calendar{schedule: single(open.Due), zone: p.calendar.zone}, open.Due.Add(-1), open.Due, runs.Missed)
 	}
-	if active && (!job.Open.Due.IsZero() && job.Open.At.IsZero() || job.Open.Repeat && reached(job.Open.At, now)) {
+	// The replica that chose the pause may have had another schedule, with a later next due time.
+	if active && (!job.Open.Due.IsZero() && job.Open.At.IsZero() || job.Open.Repeat && reached(earliest(job.Open.At, p.calendar.next(job.Open.Due)), now)) {
 		d.run = job.Open // An interrupted run comes before newer ones.
 		return d
 	}

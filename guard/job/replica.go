@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/runs"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -34,6 +35,8 @@ type replica struct {
 	unsaved *amendment
 	trip    time.Duration // of the last read under the lock
 	slow    bool          // The last request for the lock was not answered in time.
+
+	unconfirmed []runs.Run // the news of a save that has failed, and may have been stored
 
 	// The last look found nothing to do in this version of the record before wake.
 	idle    bool
@@ -93,7 +96,15 @@ func (r *replica) load(ctx context.Context) (record, error) {
 		return record{}, err
 	}
 	r.trip = time.Since(asked)
-	return parse(r.about.Name, saved.Value)
+	return r.parse(ctx, saved)
+}
+
+func (r *replica) parse(ctx context.Context, saved guard.Saved) (record, error) {
+	rec, err := parse(r.about.Name, saved.Value)
+	if err == nil {
+		r.confirm(ctx, rec)
+	}
+	return rec, err
 }
 
 // saw takes note of a record that is in the store.
@@ -143,7 +154,7 @@ func (r *replica) look(ctx context.Context) result {
 	if wasIdle && backlog() > 0 { // Another replica has written, so other jobs are more urgent.
 		return result{postponed: true}
 	}
-	rec, err := parse(r.about.Name, saved.Value)
+	rec, err := r.parse(ctx, saved)
 	if err != nil {
 		return result{err: err}
 	}

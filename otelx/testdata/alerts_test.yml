@@ -66,6 +66,26 @@ tests:
           - exp_labels: {severity: warning, distributed_lock_job_name: report}
             exp_annotations: {summary: Job report was interrupted and has not succeeded since.}
 
+  - name: a due time is abandoned, and the next one succeeds
+    interval: 1m
+    input_series:
+      - series: 'distributed_lock_job_abandoned_total{distributed_lock_job_name="report"}'
+        values: '0x9 1x30'
+      - series: 'distributed_lock_job_abandoned_total{distributed_lock_job_name="new"}'
+        values: '_x10 1x30'
+      - series: 'distributed_lock_job_last_success_timestamp_seconds{distributed_lock_job_name="report"}'
+        values: '0+60x40'
+    alert_rule_test:
+      - {eval_time: 9m, alertname: HoldfastJobAbandoned, exp_alerts: []}
+      - eval_time: 12m
+        alertname: HoldfastJobAbandoned
+        exp_alerts:
+          - exp_labels: {severity: warning, distributed_lock_job_name: report}
+            exp_annotations: {summary: Job report has an interrupted run that will not be repeated.}
+          - exp_labels: {severity: warning, distributed_lock_job_name: new}
+            exp_annotations: {summary: Job new has an interrupted run that will not be repeated.}
+      - {eval_time: 30m, alertname: HoldfastJobAbandoned, exp_alerts: []}
+
   - name: another replica repeats an interrupted run
     interval: 1m
     input_series:

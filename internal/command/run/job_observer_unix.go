@@ -71,6 +71,8 @@ func (o *jobObserver) Job(ctx context.Context, e guard.JobEvent) {
 		o.log("%q due at %s: attempt %d failed: %v", e.Name, due, e.Attempt, e.Err)
 	case guard.JobDied:
 		o.log("%q due at %s: attempt %d was interrupted: %v", e.Name, due, e.Attempt, e.Err)
+	case guard.JobAbandoned:
+		o.log("%q due at %s: giving up after attempt %d", e.Name, due, e.Attempt)
 	case guard.JobMissed:
 		if e.Err != nil {
 			o.log("%q may have missed %d of its runs, the last one due at %s: %v", e.Name, e.Missed, due, e.Err)
