@@ -88,7 +88,7 @@ func (e *engine) explainRouting(ctx context.Context, name string, err error) err
 		}
 	case *redis.Client:
 		// A redirection to the client's own address means that a DNS name has followed a failover.
-		if addr, moved := redis.IsMovedError(err); moved && addr != c.Options().Addr {
+		if addr, moved := redis.IsMovedError(err); moved && lane.Canonical(addr) != lane.Canonical(c.Options().Addr) {
 			return unavailable(name, fmt.Errorf("the server is a node of a Cluster, %s: %w", useClusterClient, err), true)
 		}
 	}

@@ -175,9 +175,10 @@ func TestReplicasRefuseWhatCannotWork(t *testing.T) {
 	require.ErrorIs(t, err, guard.ErrInvalid)
 }
 
+// The nodes announce 127.0.0.1 as an IPv6 address, which Redis and go-redis spell differently.
 func TestReplicasFollowTheSlotOnACluster(t *testing.T) {
 	t.Parallel()
-	primaries, _ := redistest.ClusterWithReplicas(t)
+	primaries, _ := redistest.ClusterWithReplicas(t, "--cluster-announce-ip", "::ffff:127.0.0.1")
 	ctx, key := t.Context(), leaseKey("x")
 	s := replicated(t, primaries.Client(t))
 	l := acquire(t, s, request("x"))
@@ -225,4 +226,13 @@ func TestRememberOutlastsAReplicaThatIsLate(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, 1, got)
 	}
+}
+
+func TestARedirectionToTheOwnAddressIsAnOutageInAnySpelling(t *testing.T) {
+	t.Parallel()
+	p := redistest.NewProxy(t, redistest.Shared(t).Addr())
+	p.Answer(redistest.Match{Command: "EVALSHA", Times: -1}, "-MOVED 1 ::ffff:"+p.Addr())
+	_, err := newStore(t, p.Client(t)).Acquire(t.Context(), request("x"))
+	require.ErrorContains(t, err, "MOVED")
+	assert.False(t, retry.IsPermanent(err))
 }

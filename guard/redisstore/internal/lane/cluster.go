@@ -2,7 +2,10 @@ package lane
 
 import (
 	"context"
+	"net"
+	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/redis/go-redis/v9"
@@ -57,7 +60,7 @@ func redirect(ctx context.Context, cluster *redis.ClusterClient, batch []*Reques
 		if addr != "" && nodes == nil {
 			nodes = reloadNodes(ctx, cluster)
 		}
-		if to := (route{nodes[addr], asking}); to.node != nil {
+		if to := (route{nodes[Canonical(addr)], asking}); to.node != nil {
 			q.cmd.SetErr(nil)
 			routes[to] = append(routes[to], q)
 		}
@@ -65,15 +68,29 @@ func redirect(ctx context.Context, cluster *redis.ClusterClient, batch []*Reques
 	return routes
 }
 
-// reloadNodes updates the client's map of slots and returns its nodes by address.
+// reloadNodes updates the client's map of slots and returns its nodes by [Canonical] address.
 func reloadNodes(ctx context.Context, cluster *redis.ClusterClient) map[string]*redis.Client {
 	var mu sync.Mutex
 	nodes := map[string]*redis.Client{}
 	_ = cluster.ForEachShard(ctx, func(_ context.Context, node *redis.Client) error { // After an error no node is known.
 		mu.Lock()
 		defer mu.Unlock()
-		nodes[node.Options().Addr] = node
+		nodes[Canonical(node.Options().Addr)] = node
 		return nil
 	})
 	return nodes
+}
+
+// Canonical returns one spelling of host:port for comparisons. Redis writes an IPv6 address in a
+// redirection without brackets, and go-redis writes it with them.
+func Canonical(addr string) string {
+	colon := strings.LastIndexByte(addr, ':')
+	if colon < 0 {
+		return addr
+	}
+	host := strings.Trim(addr[:colon], "[]")
+	if ip, err := netip.ParseAddr(host); err == nil {
+		host = ip.Unmap().String()
+	}
+	return net.JoinHostPort(strings.ToLower(host), addr[colon+1:])
 }
