@@ -2,9 +2,11 @@ package redisstore_test
 
 import (
 	"context"
+	"strconv"
 	"sync"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -71,4 +73,33 @@ func TestCheckEndsWithItsContextWhileInfoHangs(t *testing.T) {
 	held.Wait(t, 1)
 	cancel()
 	require.ErrorIs(t, <-done, context.Canceled)
+}
+
+// WAIT counts a replica that is never promoted, so the one that is promoted may lack a confirmed lock.
+func TestCheckFailsWithMoreReplicasThanTheOptionCounts(t *testing.T) {
+	t.Parallel()
+	const tooMany = "too many replicas: 2 connected, 1 must confirm"
+	t.Run("server and Sentinel", func(t *testing.T) {
+		t.Parallel()
+		w := redistest.Sentinel(t, 1, 60_000)
+		redistest.Replica(t, w.Servers[0], "--replica-priority", "0")
+		for _, rdb := range []*redis.Client{w.Servers[0].Client(t), w.Client(t)} {
+			found := replicated(t, rdb).Diagnose(t.Context())
+			require.ErrorIs(t, found.Err(), guard.ErrUnavailable)
+			require.ErrorContains(t, found.Err(), tooMany)
+			assert.Equal(t, "use redisstore.Replicas(2), or a failover can let a second holder in", found[len(found)-1].Advice)
+			require.NoError(t, newStore(t, rdb).Check(t.Context()), "without the option it is a warning")
+		}
+	})
+	t.Run("Cluster", func(t *testing.T) {
+		t.Parallel()
+		primaries := redistest.Cluster(t)
+		for range 2 {
+			redistest.Replica(t, primaries[2]) // The Cluster does not know it, but WAIT counts it.
+		}
+		err := newStore(t, primaries.Client(t), redisstore.Replicas(1)).Check(t.Context())
+		for i, want := range []string{"too few replicas: 0 connected", "too few replicas: 0 connected", tooMany} {
+			assert.ErrorContains(t, err, strconv.Quote(primaries[i].Addr())+": "+want)
+		}
+	})
 }

@@ -10,22 +10,30 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
 )
 
-// replicaLimit is the time-out of WAIT. Redis may add 100 ms, and a call that does not wait must
-// learn the cause within its one second even if it needs two requests.
-const replicaLimit = 300 * time.Millisecond
+const (
+	// Redis may add 100 ms to the time-out of WAIT, and a call that does not wait must learn the
+	// cause within its one second even if it needs two requests.
+	defaultReplicaTimeout = 300 * time.Millisecond
+	// The other half of a call's time is left for the queue and the network.
+	maxReplicaTimeout = storekit.CallLimit / 2
+)
 
 // Replicas makes a grant, a renewal, a cool-down and a saved or remembered value count only once n
-// replicas have them, so that a failover cannot lose them. n must cover every replica that can be
-// promoted, on a Cluster those of one shard, and every program that takes the locks needs the
-// option. The default is 0, which waits for no replica.
+// replicas have them, so that a failover cannot lose them. n must be the number of all replicas of
+// the primary, on a Cluster those of one shard. WAIT counts any replica, even one that is never
+// promoted, so with a smaller n the new primary may lack a lock. [Store.Check] fails unless exactly
+// n are connected. Every program that takes the locks needs the option. The default is 0, which
+// waits for no replica.
 //
-// The replicas have 300 ms to confirm, or half the client's ReadTimeout if that is less. Otherwise
-// the request fails with [guard.ErrUnavailable], and the Guard undoes the grant when it stops
-// asking. So nothing is granted or renewed while fewer than n replicas are up, which is also the
-// case after a failover until the old primary has come back as a replica.
+// If the replicas do not confirm within the [ReplicaTimeout], the request fails with
+// [guard.ErrUnavailable], and the Guard undoes the grant when it stops asking. So nothing is
+// granted or renewed while fewer than n replicas are up, which is also the case after a failover
+// until the old primary has come back as a replica. A lock outlasts such a pause if its TTL is
+// twice as long.
 //
 // The client must be a *redis.Client, Sentinel's included, or a *redis.ClusterClient. On a Cluster
 // the store then uses the clients of the nodes, so add hooks with OnNewNode.
@@ -41,6 +49,23 @@ func Replicas(n int) Option {
 	})
 }
 
+// ReplicaTimeout sets how long the [Replicas] have to confirm a request: 1 ms to 5 s in whole
+// milliseconds. The default is 300 ms, or half the client's ReadTimeout if that is less. [New]
+// refuses more than half the ReadTimeout, and the option without Replicas.
+//
+// The wait never extends a lease, which counts from before its request. A confirmation that takes
+// more than a third of the TTL can therefore come too late for a holder. A call that does not wait
+// still ends after a second, and its error may then not name the replicas.
+func ReplicaTimeout(d time.Duration) Option {
+	return option(func(e *engine) error {
+		if d < time.Millisecond || d > maxReplicaTimeout || d%time.Millisecond != 0 {
+			return fmt.Errorf("%w: ReplicaTimeout(%v): want 1ms to %v in whole milliseconds", guard.ErrInvalid, d, maxReplicaTimeout)
+		}
+		e.replicaTimeout = d
+		return nil
+	})
+}
+
 // awaitReplicas prepares the lanes and scripts for [Replicas].
 func (e *engine) awaitReplicas() error {
 	var readTimeout time.Duration
@@ -52,8 +77,11 @@ func (e *engine) awaitReplicas() error {
 	default:
 		return fmt.Errorf("%w: Replicas: a %T may send WAIT to another server; use a *redis.Client or a *redis.ClusterClient", guard.ErrInvalid, c)
 	}
-	limit := replicaLimit
+	limit := cmp.Or(e.replicaTimeout, defaultReplicaTimeout)
 	if readTimeout > 0 {
+		if e.replicaTimeout > readTimeout/2 {
+			return fmt.Errorf("%w: ReplicaTimeout(%v): want at most half the client's ReadTimeout of %v", guard.ErrInvalid, limit, readTimeout)
+		}
 		limit = max(min(limit, readTimeout/2), time.Millisecond) // WAIT takes 0 for no limit.
 	}
 	e.lanes.AwaitReplicas(e.replicas, limit)

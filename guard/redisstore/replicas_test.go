@@ -2,7 +2,9 @@ package redisstore_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -235,4 +237,77 @@ func TestARedirectionToTheOwnAddressIsAnOutageInAnySpelling(t *testing.T) {
 	_, err := newStore(t, p.Client(t)).Acquire(t.Context(), request("x"))
 	require.ErrorContains(t, err, "MOVED")
 	assert.False(t, retry.IsPermanent(err))
+}
+
+func TestReplicaTimeoutIsTheTimeoutOfWait(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	server := redistest.Start(t)
+	for _, tc := range []struct {
+		timeout, read time.Duration
+		want          string
+	}{
+		{want: "300ms"},
+		{read: 400 * ms, want: "200ms"},
+		{timeout: ms, want: "1ms"},
+		{timeout: 2 * time.Second, read: 4 * time.Second, want: "2s"},
+		{timeout: 5 * time.Second, read: -1, want: "5s"},
+	} {
+		p := redistest.NewProxy(t, server.Addr())
+		p.Answer(redistest.Match{Command: "WAIT", Times: -1}, ":0")
+		opts := []redisstore.Option{redisstore.Replicas(1)}
+		if tc.timeout != 0 {
+			opts = append(opts, redisstore.ReplicaTimeout(tc.timeout))
+		}
+		s := newStore(t, p.Client(t, func(o *redis.Options) { o.ReadTimeout = tc.read }), opts...)
+		var err error
+		eventually(t, "an answer within the ReadTimeout", func() bool {
+			_, err = s.Acquire(t.Context(), request(newOwner()))
+			return !errors.Is(err, os.ErrDeadlineExceeded)
+		})
+		require.ErrorContains(t, err, "confirmed the request within "+tc.want)
+	}
+}
+
+func TestNewRefusesAReplicaTimeoutThatCannotWork(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for _, tc := range []struct {
+		replicas      int
+		timeout, read time.Duration
+		want          string
+	}{
+		{1, 0, -1, "want 1ms to 5s"},
+		{1, ms + 1, -1, "whole milliseconds"},
+		{1, 5001 * ms, -1, "want 1ms to 5s"},
+		{1, 501 * ms, time.Second, "half the client's ReadTimeout of 1s"},
+		{0, ms, -1, "without Replicas"},
+	} {
+		server := redistest.Shared(t)
+		for _, rdb := range []redis.UniversalClient{
+			server.Client(t, func(o *redis.Options) { o.ReadTimeout = tc.read }),
+			redistest.Masters{server}.Client(t, func(o *redis.ClusterOptions) { o.ReadTimeout = tc.read }),
+		} {
+			_, err := redisstore.New(rdb, redisstore.ReplicaTimeout(tc.timeout), redisstore.Replicas(tc.replicas))
+			require.ErrorIs(t, err, guard.ErrInvalid)
+			require.ErrorContains(t, err, tc.want)
+		}
+	}
+}
+
+func TestASlowConfirmationDoesNotExtendALease(t *testing.T) {
+	t.Parallel()
+	primary, _ := replicatedPair(t)
+	p := redistest.NewProxy(t, primary.Addr())
+	s, r := replicated(t, p.Client(t, redistest.Unhurried)), request("x")
+	held, granted := p.HoldReply(redistest.Match{Command: "WAIT"}), make(chan guard.Lease)
+	go func() {
+		l, err := s.Acquire(t.Context(), r)
+		assert.NoError(t, err)
+		granted <- l
+	}()
+	held.Wait(t, 1)
+	waiting := time.Now()
+	held.End()
+	assert.Less(t, (<-granted).Until.Sub(waiting), guard.Until(waiting, r.TTL).Sub(waiting))
 }

@@ -17,7 +17,8 @@ const Help = `
 The store:
   --store URL   default $HOLDFAST_STORE; also called --redis and $HOLDFAST_REDIS
       Redis, Valkey  host:port, redis://[user:password@]host[:port][/db], unix:///path,
-                     rediss:// for TLS. With ?replicas=N, N replicas confirm each lock.
+                     rediss:// for TLS. With ?replicas=N, the replicas confirm each lock
+                     within &replica_timeout=300ms. N must be the number of all of them.
       Cluster        any one node; ?addr=host:port names more
       Sentinel       redis://host:26379?master_name=NAME[&addr=host:port]
       Redlock        --store once for each of 3, 5, ... servers

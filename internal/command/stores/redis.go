@@ -84,6 +84,13 @@ func takeStoreOptions(q url.Values) (options []redisstore.Option, maxTTL time.Du
 		}
 		options = append(options, redisstore.Replicas(n))
 	}
+	if q.Has("replica_timeout") {
+		d, err := cli.ParseDuration(q.Get("replica_timeout"))
+		if err != nil {
+			return nil, 0, fmt.Errorf("the parameter replica_timeout: %w", err)
+		}
+		options = append(options, redisstore.ReplicaTimeout(d))
+	}
 	if q.Has("max_ttl") {
 		if maxTTL, err = cli.ParseDuration(q.Get("max_ttl")); err != nil {
 			return nil, 0, fmt.Errorf("the parameter max_ttl: %w", err)
@@ -91,6 +98,7 @@ func takeStoreOptions(q url.Values) (options []redisstore.Option, maxTTL time.Du
 		options = append(options, redisstore.RestartGrace(), redisstore.MaxTTL(maxTTL))
 	}
 	q.Del("replicas")
+	q.Del("replica_timeout")
 	q.Del("max_ttl")
 	return options, maxTTL, nil
 }

@@ -44,7 +44,7 @@ func (s Scenario) String() string {
 	return fmt.Sprintf("%s/%s/replicas=%d/wait=%d", s.Topology, s.Fault, s.Replicas, s.Wait)
 }
 
-// control reports whether a replica can be promoted that clients do not wait for.
+// control reports whether clients wait for fewer than all replicas.
 func (s Scenario) control() bool { return s.Wait < s.Replicas }
 
 // Result is the outcome of one trial.
