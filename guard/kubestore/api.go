@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,36 +20,47 @@ import (
 const (
 	maxResponse   = 64 << 20
 	maxRetryAfter = time.Minute
-
-	role = `{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {"name": "holdfast", "namespace": %q}, ` +
-		`"rules": [{"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["get", "list", "watch", "create", "update", "delete"]}]}`
 )
 
 // api sends requests to the API server.
 type api struct {
 	client            *http.Client
 	server, namespace string
-	reached           atomic.Bool // A request has worked.
+	login             storekit.Access
 
 	// A starting API server throttles lists and watches while its cache fills, and a Role may leave
 	// them out. Neither must affect renewals.
-	gets, puts, lists, others kind
+	gets, creates, updates, lists, namespaces, others kind
 }
 
 // kind is the history of one kind of request.
 type kind struct {
 	notBefore atomic.Pointer[time.Time] // from the last 429
-	worked    atomic.Bool
+	right
+}
+
+// create stands for the method of a PUT without a version, which needs a right of its own.
+const create = "create"
+
+func writeMethod(version string) string {
+	if version == "" {
+		return create
+	}
+	return http.MethodPut
 }
 
 func (a *api) kindOf(method, path string) *kind {
 	switch {
+	case method == create:
+		return &a.creates
 	case method == http.MethodPut:
-		return &a.puts
+		return &a.updates
 	case method == http.MethodGet && strings.HasPrefix(path, a.path("/")):
 		return &a.gets
 	case strings.HasPrefix(path, a.path("?limit=")):
 		return &a.lists
+	case path == a.namespacePath():
+		return &a.namespaces
 	}
 	return &a.others
 }
@@ -90,6 +100,8 @@ func (a *api) path(rest string) string {
 	return "/apis/coordination.k8s.io/v1/namespaces/" + a.namespace + "/leases" + rest
 }
 
+func (a *api) namespacePath() string { return "/api/v1/namespaces/" + a.namespace }
+
 // do decodes a successful answer into out. The reading is also valid with a [statusError].
 func (a *api) do(ctx context.Context, method, path string, body []byte, out any) (reading, error) {
 	stream, at, err := a.open(ctx, method, path, body)
@@ -106,7 +118,12 @@ func (a *api) do(ctx context.Context, method, path string, body []byte, out any)
 
 // open repeats a request after a 429, which means that it was not carried out.
 func (a *api) open(ctx context.Context, method, path string, body []byte) (io.ReadCloser, reading, error) {
-	for k := a.kindOf(method, path); ; {
+	k := a.kindOf(method, path)
+	if method == create {
+		method = http.MethodPut
+	}
+	target, _, _ := strings.Cut(path, "&") // The selectors and cursors of lists vary.
+	for {
 		if err := k.awaitTurn(ctx); err != nil {
 			return nil, reading{}, err
 		}
@@ -118,19 +135,18 @@ func (a *api) open(ctx context.Context, method, path string, body []byte) (io.Re
 		sent := time.Now()
 		res, err := a.client.Do(req)
 		if err != nil {
-			return nil, reading{}, a.explain(k, err)
+			return nil, reading{}, a.explain(k, target, err)
 		}
 		at := newReading(sent, res.Header)
 		if res.StatusCode/100 == 2 {
-			a.reached.Store(true)
-			k.worked.Store(true)
+			a.accepted(k, target)
 			return res.Body, at, nil
 		}
 		status := &statusError{code: res.StatusCode}
 		_ = json.NewDecoder(io.LimitReader(res.Body, 1<<16)).Decode(status) // A proxy may answer with anything.
 		_ = res.Body.Close()
 		if status.code != http.StatusTooManyRequests {
-			return nil, at, a.explain(k, status)
+			return nil, at, a.explain(k, target, status)
 		}
 		seconds, _ := strconv.ParseInt(res.Header.Get("Retry-After"), 10, 32)
 		k.notBefore.Store(new(time.Now().Add(min(time.Duration(max(seconds, 1))*time.Second, maxRetryAfter))))
@@ -152,25 +168,4 @@ func (k *kind) awaitTurn(ctx context.Context) error {
 	case <-ctx.Done():
 		return &statusError{code: http.StatusTooManyRequests}
 	}
-}
-
-// explain takes a refusal for permanent only if such a request has never worked. An API server that
-// is starting refuses valid accounts for a moment, which must not end a leader's campaign.
-func (a *api) explain(k *kind, err error) error {
-	status := statusOf(err)
-	if status.code == http.StatusForbidden {
-		err = fmt.Errorf("%w; if a right is missing, bind this Role to the account: "+role, err, a.namespace)
-	}
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	switch {
-	case k.worked.Load():
-	case status.code == http.StatusForbidden, status.code == http.StatusNotFound && !status.noSuchLease():
-		return storekit.Unsupported(err)
-	case status.code == http.StatusBadRequest, status.code == http.StatusUnprocessableEntity:
-		return storekit.Permanent(err)
-	case a.reached.Load():
-	case untrusted, errors.Is(err, http.ErrSchemeMismatch), status.code == http.StatusUnauthorized:
-		return storekit.Permanent(err)
-	}
-	return err
 }

@@ -2,9 +2,11 @@ package kubestore
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 
+	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
 )
 
@@ -49,8 +51,8 @@ func (k *leases) serverClock(ctx context.Context, l *lease) (reading, error) {
 		return reading{}, err
 	}
 	var trial lease
-	at, err := k.do(ctx, http.MethodPut, k.path("/"+l.Metadata.Name+"?dryRun=All"), body, &trial)
-	if statusOf(err).code == http.StatusForbidden && !k.puts.worked.Load() {
+	at, err := k.do(ctx, writeMethod(l.Metadata.ResourceVersion), k.path("/"+l.Metadata.Name+"?dryRun=All"), body, &trial)
+	if statusOf(err).code == http.StatusForbidden && errors.Is(err, guard.ErrUnsupported) {
 		err = nil
 	}
 	at.date = trial.renewed()

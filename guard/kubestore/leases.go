@@ -17,13 +17,18 @@ import (
 
 const watchFor = 5 * time.Minute
 
-var errNoLease = errors.New("the answer is no Lease; is this the URL of a Kubernetes API server?")
+var (
+	errNoLease      = errors.New("the answer is no Lease; is this the URL of a Kubernetes API server?")
+	errNoAnnotation = errors.New("the server did not store the annotation " + recordAnnotation + "; an admission policy may remove it")
+)
 
 // leases is the [cas.Backend].
 type leases struct {
 	api
 	seen  sightings
 	clock atomic.Pointer[reading] // see verify
+
+	annotate right
 
 	watchForbidden atomic.Pointer[time.Time] // when a watch was last answered with 403
 }
@@ -67,15 +72,16 @@ func (k *leases) Write(ctx context.Context, row cas.Row, data []byte) (string, e
 		return "", err
 	}
 	var l lease
-	at, err := k.do(ctx, http.MethodPut, k.path("/"+leaseName(row.Name)), body, &l)
+	at, err := k.do(ctx, writeMethod(row.Version), k.path("/"+leaseName(row.Name)), body, &l)
 	switch status := statusOf(err); {
 	case status.conflict():
 		return "", nil
 	case err != nil:
 		return "", err
 	case l.Metadata.Annotations[recordAnnotation] != string(data):
-		return "", storekit.Permanent(errors.New("the server did not store the annotation " + recordAnnotation + "; an admission policy may remove it"))
+		return "", k.annotate.refused(row.Name, errNoAnnotation)
 	}
+	k.annotate.accepted(row.Name)
 	k.seen.note(&l, at.answered, true)
 	return l.Metadata.ResourceVersion, nil
 }
@@ -132,9 +138,12 @@ func (k *leases) JobPage(ctx context.Context, cursor string) (rows []cas.Row, ne
 func (k *leases) page(ctx context.Context, selector, cursor string) (rows []cas.Row, next string, err error) {
 	page, at, err := k.list(ctx, selector, cursor)
 	if err == nil && cursor == "" && selector != adopted && len(page.Items) == 0 { // The list of a misspelled namespace is empty too.
-		_, err := k.do(ctx, http.MethodGet, "/api/v1/namespaces/"+k.namespace, nil, nil)
+		_, err := k.do(ctx, http.MethodGet, k.namespacePath(), nil, nil)
 		if status := statusOf(err); status.code == http.StatusNotFound && status.Details.Kind == "namespaces" {
-			return nil, "", storekit.Permanent(err)
+			if !k.namespaces.worked.Load() {
+				err = storekit.Permanent(err)
+			}
+			return nil, "", err
 		}
 	}
 	for _, l := range page.Items {
