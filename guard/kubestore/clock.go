@@ -44,7 +44,7 @@ func (r reading) wall() time.Time {
 func (r reading) earliest() time.Time { return r.date.Add(min(r.answered.Sub(r.date), 0)) }
 
 // serverClock reads the API server's own clock from the dry run of a write to l. The date is zero
-// if the account may only read, or if the server notes no times.
+// if the account may only read, if the quota is full, or if the server notes no times.
 func (k *leases) serverClock(ctx context.Context, l *lease) (reading, error) {
 	body, err := l.edit(time.Now().UTC(), func(_, _ object) {})
 	if err != nil {
@@ -52,7 +52,7 @@ func (k *leases) serverClock(ctx context.Context, l *lease) (reading, error) {
 	}
 	var trial lease
 	at, err := k.do(ctx, writeMethod(l.Metadata.ResourceVersion), k.path("/"+l.Metadata.Name+"?dryRun=All"), body, &trial)
-	if statusOf(err).code == http.StatusForbidden && errors.Is(err, guard.ErrUnsupported) {
+	if statusOf(err).code == http.StatusForbidden && errors.Is(err, guard.ErrUnsupported) || errors.Is(err, cas.ErrFull) {
 		err = nil
 	}
 	at.date = trial.renewed()

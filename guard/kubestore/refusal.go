@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 
+	"github.com/holdfast-go/holdfast/guard/internal/cas"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
@@ -62,6 +64,11 @@ func (a *api) explain(k *kind, target string, err error) error {
 		a.accepted(k, target)
 	case untrusted, errors.Is(err, http.ErrSchemeMismatch), status.code == http.StatusUnauthorized:
 		return refused(&a.login, err)
+	case status.code == http.StatusForbidden && strings.Contains(status.Message, "exceeded quota: "):
+		a.accepted(k, target) // The server checks quotas last.
+		return fmt.Errorf("%w: the namespace's quota of Leases is used up; raise it, or allow list and delete so that idle Leases go: %w", cas.ErrFull, err)
+	case status.code == http.StatusForbidden && strings.Contains(status.Message, "status unknown for quota: "): // The quota is new.
+		a.accepted(k, target)
 	case status.code == http.StatusForbidden:
 		err = fmt.Errorf("%w; if a right is missing, bind this Role to the account: "+role, err, a.namespace)
 		fallthrough

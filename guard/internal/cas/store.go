@@ -96,6 +96,9 @@ func (s *Store) Acquire(ctx context.Context, q guard.Request) (guard.Lease, erro
 	case !op.read.Load(): // A write that failed proves nothing, since the client library may have sent it twice.
 		s.unfollow(q)
 		return guard.Lease{}, storekit.NeverSent(err)
+	case errors.Is(err, ErrFull): // A creation grants nothing, and a release would need room itself.
+		s.unfollow(q)
+		return guard.Lease{}, storekit.NeverSent(err)
 	case !isHeld || op.withdrawn.Load(): // The cause of ctx may be another request's refusal.
 		s.unfollow(q)
 		return guard.Lease{}, op.contention(err)

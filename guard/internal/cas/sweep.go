@@ -1,6 +1,7 @@
 package cas
 
 import (
+	"errors"
 	"sync/atomic"
 	"time"
 )
@@ -11,19 +12,35 @@ const SweepSize = 4 * sweepEvery
 const (
 	sweepEvery   = 16
 	sweepsAtOnce = 4
+	fullPause    = 10 * time.Second // between sweeps for room, since waiters ask several times a second
 )
+
+// ErrFull is matched by the error of a [Backend.Write] that has no room to create a row. It starts a sweep.
+var ErrFull = errors.New("no room for a new name")
 
 // sweeper removes idle rows as new ones are created, so that no job has to run.
 type sweeper struct {
 	created atomic.Int64
-	running chan struct{} // It has one element for each sweep.
+	full    atomic.Pointer[time.Time] // when ErrFull last started a sweep
+	running chan struct{}             // It has one element for each sweep.
 }
 
 // sweepSometimes begins with the first creation, since a short-lived process makes no other.
 func (s *Store) sweepSometimes() {
-	if s.sweeper.created.Add(1)%sweepEvery != 1 {
-		return
+	if s.sweeper.created.Add(1)%sweepEvery == 1 {
+		s.startSweep()
 	}
+}
+
+// sweepForRoom does not make its caller wait, because a server may count the freed room only later.
+func (s *Store) sweepForRoom() {
+	last := s.sweeper.full.Load()
+	if (last == nil || time.Since(*last) >= fullPause) && s.sweeper.full.CompareAndSwap(last, new(time.Now())) {
+		s.startSweep()
+	}
+}
+
+func (s *Store) startSweep() {
 	select {
 	case s.sweeper.running <- struct{}{}:
 		go func() {

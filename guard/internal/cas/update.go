@@ -141,6 +141,9 @@ func (u *update) write(row Row, data []byte) (written bool, err error) {
 		row.Version, err = s.backend.Write(ctx, row, data)
 		return err
 	})
+	if errors.Is(err, ErrFull) {
+		s.sweepForRoom()
+	}
 	if err != nil || row.Version == "" {
 		return false, err
 	}
