@@ -40,16 +40,29 @@ func (e *serverError) ErrorType() string    { return "unavailable" }
 // Permanent hides what an error of the user's hook may say. Only [unavailable] decides that.
 func (*serverError) Permanent() bool { return false }
 
-// permanentCodes are answers that stay the same until somebody acts: rights,
-// passwords, another type of key. What a script passes on stands anywhere in the text.
-var permanentCodes = []string{
-	"NOPERM", "NOAUTH", "WRONGPASS", "WRONGTYPE", "NOPROTO",
-	"The user executing the script", // lacks a right, up to Redis 7.0
-	"ACL failure in script",         // the same, in newer ones and in Valkey
-	"Error compiling script", "CROSSSLOT",
-	"DB index is out of range", "SELECT is not allowed", "without any password configured",
-	"running in protected mode",
-	"bad lua script", // from a proxy that inspects scripts
+// These answers stay the same until somebody acts. What a script passes on stands anywhere in the text.
+var (
+	loginCodes = []string{
+		"NOAUTH", "WRONGPASS", "NOPROTO", "without any password configured",
+		"Protocol error: unauthenticated", // NOAUTH for a long command
+		"DB index is out of range", "SELECT is not allowed", "running in protected mode", notACluster,
+	}
+	rightsCodes = []string{
+		"NOPERM",
+		"The user executing the script", // lacks a right, up to Redis 7.0
+		"ACL failure in script",         // the same, in newer ones and in Valkey
+	}
+	requestCodes = []string{
+		"WRONGTYPE", "Error compiling script", "CROSSSLOT",
+		"bad lua script", // from a proxy that inspects scripts
+	}
+	permanentCodes = slices.Concat(loginCodes, rightsCodes, requestCodes)
+)
+
+const notACluster = "cluster support disabled"
+
+func hasCode(err error, codes []string) bool {
+	return slices.ContainsFunc(codes, func(code string) bool { return strings.Contains(err.Error(), code) })
 }
 
 // unsupportedCodes are answers of a server that lacks what the scripts need.
@@ -66,13 +79,13 @@ func explain(name string, err error) error {
 	if has("not allowed from script") || has("command called from") {
 		return fmt.Errorf("%w: the server forbids a command in scripts, probably TIME, which every lock needs: %w", guard.ErrUnsupported, err)
 	}
-	if has("cluster support disabled") {
+	if has(notACluster) {
 		return unavailable(name, fmt.Errorf("the server is not part of a Cluster, use redis.NewClient: %w", err), true)
 	}
-	if slices.ContainsFunc(unsupportedCodes, has) {
+	if hasCode(err, unsupportedCodes) {
 		return fmt.Errorf("%w, want Redis %s or newer: %w", guard.ErrUnsupported, minVersion, err)
 	}
-	return unavailable(name, err, slices.ContainsFunc(permanentCodes, has))
+	return unavailable(name, err, hasCode(err, permanentCodes))
 }
 
 const useClusterClient = "use a Cluster client (redis.NewClusterClient)"

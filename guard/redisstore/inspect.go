@@ -43,7 +43,7 @@ func (s *Store) Break(ctx context.Context, name string, token fence.Token) error
 		q.Put(h.owner)
 		q.Put(h.tail)
 		q.Put(h.rests)
-		res, err := s.call(ctx, name, q)
+		res, err := s.call(ctx, &s.access.force, name, q)
 		if err != nil || res.answer.kind == 'D' || res.unknown { // an unanswered copy may have done it
 			return err
 		}
@@ -108,7 +108,7 @@ func (s *Store) look(ctx context.Context, name, owner string, line bool) (v view
 	} else {
 		q.Put("")
 	}
-	res, err := s.call(ctx, name, q)
+	res, err := s.call(ctx, &s.access.look, name, q)
 	if err != nil {
 		return v, err
 	}
@@ -203,7 +203,7 @@ func scanKeys(ctx context.Context, server redis.UniversalClient, match string, c
 func walk[T any](ctx context.Context, s *Store, step scanner, end string, read func(name string) (T, error), each func(name string, v T) bool) error {
 	servers, err := await(ctx, s.primaries)
 	if err != nil {
-		return cmp.Or(context.Cause(ctx), explain("*", err))
+		return s.explainScan(ctx, err)
 	}
 	for _, server := range servers {
 		for cursor, more := uint64(0), true; more; more = cursor != 0 {
@@ -258,8 +258,10 @@ func (e *engine) scan(ctx context.Context, server redis.UniversalClient, step sc
 		return p, err
 	})
 	if err != nil {
-		return nil, 0, cmp.Or(context.Cause(ctx), explain("*", err))
+		return nil, 0, e.explainScan(ctx, err)
 	}
+	e.access.login.Accepted()
+	e.access.scan.Accepted()
 	for _, key := range p.keys {
 		name := strings.TrimSuffix(strings.TrimPrefix(key, open), end)
 		if name != "" && !strings.ContainsAny(name, "{}") {
@@ -267,6 +269,13 @@ func (e *engine) scan(ctx context.Context, server redis.UniversalClient, step sc
 		}
 	}
 	return names, p.next, nil
+}
+
+func (e *engine) explainScan(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return e.judge(ctx, &e.access.scan, "*", err, explain("*", err))
 }
 
 // readAll reads the names, a few at a time.

@@ -16,7 +16,7 @@ func (s *Store) Mirror(ctx context.Context, g mirror.Grant) error {
 	s.putKeys(q, 1, g.Name, "")
 	q.Put(g.Owner)
 	q.PutInt(int64(g.Token))
-	res, err := s.call(ctx, g.Name, q)
+	res, err := s.call(ctx, &s.access.mirror, g.Name, q)
 	if err != nil || res.answer.kind == 'D' {
 		return err
 	}

@@ -33,7 +33,7 @@ func (s *Store) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.V
 	} else {
 		q.Put("")
 	}
-	res, err := s.call(ctx, l.Name, q)
+	res, err := s.call(ctx, &s.access.save, l.Name, q)
 	if err != nil {
 		return guard.Version{}, err
 	}
@@ -51,7 +51,7 @@ func (s *Store) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) {
 	}
 	q := s.confirmed(loadScript)
 	q.Put(s.prefix, "lock:{", l.Name, savedEnd)
-	res, err := s.call(ctx, l.Name, q)
+	res, err := s.call(ctx, &s.access.load, l.Name, q)
 	if err != nil {
 		return guard.Saved{}, err
 	}

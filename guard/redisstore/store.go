@@ -59,7 +59,7 @@ func (s *Store) acquire(ctx context.Context, r guard.Request) (l guard.Lease, er
 func (s *Store) take(ctx context.Context, r guard.Request, grace int64) (guard.Lease, error) {
 	w := s.wakes.find(r.Owner)
 	if w == nil && r.Places == 0 && !s.late.Has(r.Owner) && !s.hot.Has(r.Name) {
-		res, err := s.call(ctx, r.Name, s.acquireRequest(r, grace))
+		res, err := s.call(ctx, &s.access.acquire, r.Name, s.acquireRequest(r, grace))
 		s.remember(r.Owner, res)
 		if err != nil && (r.Queue || !isOutOfMemory(err)) { // else the name may be held, which takes none to find out
 			s.undoUnconfirmed(ctx, r, res, err)
@@ -109,7 +109,7 @@ func (s *Store) enter(ctx context.Context, r guard.Request, w *waiter, grace int
 			}
 		}
 	}
-	res, err := s.call(ctx, r.Name, s.enterRequest(r, channel, w, grace))
+	res, err := s.call(ctx, s.access.entering(r), r.Name, s.enterRequest(r, channel, w, grace))
 	s.remember(r.Owner, res)
 	if err != nil {
 		s.undoUnconfirmed(ctx, r, res, err)
@@ -166,15 +166,15 @@ func (s *Store) Renew(ctx context.Context, old guard.Lease) (guard.Lease, error)
 	if ctx.Err() != nil {
 		return guard.Lease{}, context.Cause(ctx)
 	}
-	request := s.renewRequest
+	request, op := s.renewRequest, &s.access.renew
 	if old.Places > 0 {
-		request = s.stayRequest
+		request, op = s.stayRequest, &s.access.stay
 	}
-	res, err := s.call(ctx, old.Name, request(old))
+	res, err := s.call(ctx, op, old.Name, request(old))
 	if err == nil && res.answer.kind == 'S' {
 		q := request(old)
 		q.Alone = true
-		res, err = s.call(ctx, old.Name, q)
+		res, err = s.call(ctx, op, old.Name, q)
 	}
 	if err != nil {
 		return guard.Lease{}, err
@@ -221,13 +221,13 @@ func (s *Store) release(ctx context.Context, l guard.Lease) error {
 		q := s.lanes.Get(releaseScript)
 		s.putKeys(q, 1, l.Name, l.Owner)
 		q.Put("-", l.Owner, "|")
-		res, err := s.call(ctx, l.Name, q)
+		res, err := s.call(ctx, &s.access.release, l.Name, q)
 		if err != nil || res.answer.kind == 'D' {
 			return err
 		}
 		late, resent = res.unknown, res.unknown // an unanswered copy may have done it; leave a tombstone for good measure
 	}
-	res, err := s.call(ctx, l.Name, s.exitRequest(l, late))
+	res, err := s.call(ctx, &s.access.exit, l.Name, s.exitRequest(l, late))
 	if err != nil {
 		return err
 	}

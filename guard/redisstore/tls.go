@@ -60,7 +60,7 @@ func newTLSProbe(rdb redis.UniversalClient) *tlsProbe {
 }
 
 // sendFirst is send for a store that has never had an answer.
-func (e *engine) sendFirst(ctx context.Context, name string, q *lane.Request, r *result) error {
+func (e *engine) sendFirst(ctx context.Context, op *operation, name string, q *lane.Request, r *result) error {
 	if e.tls.config != nil {
 		var cancel context.CancelCauseFunc
 		ctx, cancel = context.WithCancelCause(ctx)
@@ -71,7 +71,7 @@ func (e *engine) sendFirst(ctx context.Context, name string, q *lane.Request, r 
 			}
 		}).Stop()
 	}
-	err := e.send(ctx, name, q, r)
+	err := e.send(ctx, op, name, q, r)
 	if e.tls.config == nil && lane.IsBroken(err) || isPlainRefusal(err) {
 		_, why := await(ctx, func(context.Context) (struct{}, error) { return struct{}{}, e.tls.mismatch() })
 		if errors.Is(why, errWantsTLS) || errors.Is(why, errLacksTLS) {

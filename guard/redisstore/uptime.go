@@ -8,7 +8,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
-	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
 )
 
 // acquireAfterGrace leaves the restart grace to the scripts if they may run INFO. Otherwise it
@@ -16,6 +15,9 @@ import (
 func (s *Store) acquireAfterGrace(ctx context.Context, r guard.Request, grace int64) (guard.Lease, error) {
 	if !s.infoOutside.Load() {
 		if l, err := s.take(ctx, r, grace); !errors.Is(err, errNoInfo) {
+			if err == nil {
+				s.access.info.Accepted()
+			}
 			return l, err
 		}
 	}
@@ -37,11 +39,15 @@ func (s *Store) acquireAfterGrace(ctx context.Context, r guard.Request, grace in
 func (e *engine) upFor(ctx context.Context, name string, seconds int64) error {
 	info, err := e.serverInfo(ctx, name)
 	if err != nil {
-		if err = explain(name, err); !lane.IsServerError(err) || !isPermanent(err) {
-			return err
+		if final := explain(name, err); isAboutLogin(err) || !isPermanent(final) {
+			return e.judge(ctx, &e.access.info, name, err, final)
 		}
 	}
-	return graceLeft(name, info, seconds)
+	if err = graceLeft(name, info, seconds); errors.Is(err, errNoInfo) {
+		return e.access.info.refused(name, errNoInfo, err)
+	}
+	e.access.info.Accepted()
+	return err
 }
 
 func graceLeft(name, info string, seconds int64) error {

@@ -44,11 +44,16 @@ func (l *lane) exec(ctx context.Context, p redis.Pipeliner, batch []*Request) er
 	return err
 }
 
+// Confirmed reports whether q was sent with a WAIT that enough replicas have answered.
+func (q *Request) Confirmed() bool {
+	return q.wait != nil && q.wait.cmd.Val() >= int64(q.wait.replicas)
+}
+
 // Unconfirmed returns an error if q was sent with a WAIT that too few replicas have answered.
 func (q *Request) Unconfirmed() error {
 	w := q.wait
 	switch {
-	case w == nil || w.cmd.Val() >= int64(w.replicas):
+	case w == nil || q.Confirmed():
 		return nil
 	case w.cmd.Err() != nil:
 		return fmt.Errorf("the replicas did not confirm the request: WAIT: %w", w.cmd.Err())

@@ -126,6 +126,15 @@ func (q *Request) Again(withSource bool) *Request {
 // WithSource reports whether q carries the script's source.
 func (q *Request) WithSource() bool { return q.values[0] == "eval" }
 
+// Keys returns a copy of the keys of q, without the changes that a hook may have made.
+func (q *Request) Keys() []string {
+	keys := make([]string, q.script.keys)
+	for i := range keys {
+		keys[i] = q.texts[i].String()
+	}
+	return keys
+}
+
 // Answer returns what was answered. Both are set if the answer was read before the
 // connection broke.
 func (q *Request) Answer() (text string, err error) { return q.cmd.Val(), q.cmd.Err() }
