@@ -24,7 +24,7 @@ const (
 
 // api sends requests to the API server.
 type api struct {
-	client            *http.Client
+	connections       *connections
 	server, namespace string
 	login             storekit.Access
 
@@ -133,7 +133,7 @@ func (a *api) open(ctx context.Context, method, path string, body []byte) (io.Re
 		}
 		req.Header = http.Header{"Content-Type": {"application/json"}, "Accept": {"application/json"}, "User-Agent": {"holdfast"}}
 		sent := time.Now()
-		res, err := a.client.Do(req)
+		res, err := a.connections.do(req)
 		if err != nil {
 			return nil, reading{}, a.explain(k, target, err)
 		}

@@ -44,6 +44,8 @@ var namespaceName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
 // New returns a Store on the API server at serverURL. It sends nothing yet. The client supplies the
 // authentication; with client-go, pass rest.HTTPClientFor(config) and config.Host.
+//
+// The client may be shared. If its connections stop answering, the Store makes it open new ones.
 func New(client *http.Client, serverURL, namespace string) (*Store, error) {
 	u, err := url.Parse(serverURL)
 	switch {
@@ -54,7 +56,8 @@ func New(client *http.Client, serverURL, namespace string) (*Store, error) {
 	case !namespaceName.MatchString(namespace):
 		return nil, fmt.Errorf("%w: kubestore: a namespace has 1 to 63 lower-case letters, digits and inner hyphens", guard.ErrInvalid)
 	}
-	l := &leases{api: api{client: client, server: strings.TrimRight(serverURL, "/"), namespace: namespace}}
+	server := strings.TrimRight(serverURL, "/")
+	l := &leases{api: api{connections: newConnections(client, server), server: server, namespace: namespace}}
 	return &Store{cas.New(l), l}, nil
 }
 
@@ -70,7 +73,10 @@ func InCluster(namespace string) (*Store, error) {
 
 // Close gives a running clean-up of idle Leases a second to finish, and ends all watches. Close the
 // Guard first, since it releases its locks.
-func (s *Store) Close() error { return s.locks.Close() }
+func (s *Store) Close() error {
+	defer s.leases.connections.end()
+	return s.locks.Close()
+}
 
 // Address implements [guard.Checker].
 func (s *Store) Address() string { return s.leases.server }

@@ -197,6 +197,8 @@ func (k *leases) Watch(ctx context.Context, name string, each func(cas.Row)) err
 		return err
 	}
 	defer stream.Close()
+	silence := time.AfterFunc(watchFor, cancel)
+	defer silence.Stop()
 	for events := json.NewDecoder(stream); ; {
 		var e struct {
 			Type   string
@@ -211,6 +213,17 @@ func (k *leases) Watch(ctx context.Context, name string, each func(cas.Row)) err
 			return err
 		}
 		s := k.seen.note(&e.Object, now, e.Type == "MODIFIED")
-		each(advance(row, now.Sub(s.before)))
+		row = advance(row, now.Sub(s.before))
+		silence.Reset(maxSilence(row))
+		each(row)
 	}
+}
+
+// maxSilence is when a watch has missed a renewal, so that either the holder or the connection is dead.
+// The read that follows finds that out before the lease ends.
+func maxSilence(row cas.Row) time.Duration {
+	if b := row.Blocker(row.Now); !b.Rests {
+		return max(b.RetryIn/3*2, minPatience)
+	}
+	return watchFor
 }
