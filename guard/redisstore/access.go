@@ -30,7 +30,15 @@ type operation struct {
 	keys atomic.Pointer[[]string] // They are those of the first script call that was accepted.
 }
 
-// answered notes that the server has run q. It writes nothing in the usual case.
+// answered notes that the server has run q for op. It writes nothing in the usual case.
+func (a *access) answered(op *operation, q *lane.Request) {
+	a.login.answered(q)
+	op.answered(q)
+	if q.Confirmed() {
+		a.wait.Accepted()
+	}
+}
+
 func (op *operation) answered(q *lane.Request) {
 	if op.keys.Load() == nil {
 		op.keys.Store(new(q.Keys()))
@@ -61,6 +69,12 @@ func (e *engine) judge(ctx context.Context, op *operation, name string, cause, f
 		return final
 	}
 	return op.refused(name, cause, final)
+}
+
+// mayBeBack reports whether a request deserves one more attempt although judge has found its error
+// permanent. The right may have come back between the refusal and the script of lostKeys.
+func (e *engine) mayBeBack(judged error) bool {
+	return isPermanent(judged) && redis.IsPermissionError(judged) && e.access.login.Worked()
 }
 
 // lostKeys reports whether the server no longer runs a script on the keys that op first had. The

@@ -251,7 +251,7 @@ func (r *refuser) ProcessHook(redis.ProcessHook) redis.ProcessHook {
 		if err := r.err.Load(); err != nil {
 			return *err
 		}
-		cmd.(interface{ SetVal(string) }).SetVal("D")
+		cmd.(interface{ SetVal(text string) }).SetVal("D")
 		return nil
 	}
 }
@@ -279,7 +279,8 @@ func TestARefusalEndsLeadAndJobsAfterTwoMinutes(t *testing.T) {
 	} {
 		t.Run(tc.cause.Error(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				server, rdb := &refuser{}, redis.NewClient(&redis.Options{ReadTimeout: -2, WriteTimeout: -2})
+				// Nothing dials the address. go-redis would look a name up, which a bubble does not allow.
+				server, rdb := &refuser{}, redis.NewClient(&redis.Options{Addr: "127.0.0.1:0", ReadTimeout: -2, WriteTimeout: -2})
 				rdb.AddHook(server)
 				s := newStore(t, rdb)
 				g := guardOn(t, s)
