@@ -162,9 +162,9 @@ func (n *network) kill() {
 func (n *network) otherWork() func() bool {
 	res, err := n.client.Get("http://mock.invalid/other?watch")
 	require.NoError(n, err)
+	n.Cleanup(func() { res.Body.Close() })
 	var ended atomic.Bool
 	go func() {
-		defer res.Body.Close()
 		io.Copy(io.Discard, res.Body)
 		ended.Store(true)
 	}()
@@ -303,6 +303,18 @@ func TestShortDeadlinesAndSlowAnswersCostNoConnection(t *testing.T) {
 		assert.EqualValues(n, 1, n.dials.Load())
 		assert.LessOrEqual(n, probes.Load(), int32(11))
 		assert.True(n, running())
+	})
+}
+
+func TestTimeoutOfTheClientOnASlowLinkCostsNoConnection(t *testing.T) {
+	withNetwork(t, true, func(n *network) {
+		n.client.Timeout, n.delay = time.Second, func(*http.Request) time.Duration { return 1500 * time.Millisecond }
+		s := n.connected()
+		for range 10 {
+			_, _, err := s.Inspect(n.Context(), "report")
+			require.ErrorIs(n, err, guard.ErrUnavailable)
+		}
+		assert.EqualValues(n, 1, n.dials.Load())
 	})
 }
 

@@ -111,12 +111,12 @@ func TestCampaignOutlastsRefusalsOfLessThanTwoMinutes(t *testing.T) {
 		s, on := m.refusing(refusal)
 		worked, ended := m.campaign(s, verb)
 		time.Sleep(21 * time.Second)
-		for range 2 { // A success starts the two minutes again.
+		for _, refused := range []time.Duration{20 * time.Second, 119 * time.Second} { // A success starts the two minutes again.
 			on.Store(true)
-			time.Sleep(119 * time.Second)
+			time.Sleep(refused)
 			before := worked.Load()
 			on.Store(false)
-			time.Sleep(40 * time.Second)
+			time.Sleep(25 * time.Second)
 			require.Empty(m, ended)
 			assert.Greater(m, worked.Load(), before)
 		}
