@@ -33,7 +33,7 @@ const (
 // [guard.ErrUnavailable], and the Guard undoes the grant when it stops asking. So nothing is
 // granted or renewed while fewer than n replicas are up, which is also the case after a failover
 // until the old primary has come back as a replica. A lock outlasts such a pause if its TTL is
-// twice as long.
+// more than twice as long.
 //
 // The client must be a *redis.Client, Sentinel's included, or a *redis.ClusterClient. On a Cluster
 // the store then uses the clients of the nodes, so add hooks with OnNewNode.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/guardtest"
+	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 	"github.com/holdfast-go/holdfast/retry"
@@ -310,4 +312,31 @@ func TestASlowConfirmationDoesNotExtendALease(t *testing.T) {
 	waiting := time.Now()
 	held.End()
 	assert.Less(t, (<-granted).Until.Sub(waiting), guard.Until(waiting, r.TTL).Sub(waiting))
+}
+
+// pausing fails renewals between two times, as a primary does that lacks a replica.
+type pausing struct {
+	guard.Store
+	from, to time.Time
+}
+
+func (p pausing) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
+	if now := time.Now(); now.Before(p.from) || now.After(p.to) {
+		return p.Store.Renew(ctx, l)
+	}
+	time.Sleep(300 * time.Millisecond)
+	return guard.Lease{}, guard.ErrUnavailable
+}
+
+func TestALockOutlastsAPauseOfHalfItsTTL(t *testing.T) {
+	t.Parallel()
+	const ttl = time.Minute
+	for begin := time.Duration(0); begin <= ttl/3; begin += time.Second {
+		synctest.Test(t, func(t *testing.T) {
+			from := time.Now().Add(begin)
+			g := guardOn(t, pausing{memstore.New(), from, from.Add(ttl / 2)}, guard.TTL(ttl))
+			err := guard.Do(t.Context(), g.Name("x"), func(context.Context) error { time.Sleep(2 * ttl); return nil })
+			require.NoError(t, err, "the pause begins after %v", begin)
+		})
+	}
 }
