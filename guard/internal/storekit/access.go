@@ -10,13 +10,20 @@ import (
 // outlasts the rotation of a password, and still lets a supervisor restart a process with an old one.
 const AccessGrace = 2 * time.Minute
 
+// forgetAfter without a refusal, the next one begins a new grace. A rare operation may not have had a
+// success between two rotations.
+const forgetAfter = 10 * time.Minute
+
+// refusals is a series without a success in between.
+type refusals struct{ first, last time.Time }
+
 // Access tells a wrong setup from one that is being changed. A server refuses a login in the same way
 // in both cases, so the difference is whether it has accepted the store before.
 //
 // The zero value is ready for use, and its methods may be called concurrently.
 type Access struct {
-	worked       atomic.Bool
-	refusedSince atomic.Pointer[time.Time] // It is nil unless the server has refused since the last success.
+	worked  atomic.Bool
+	refused atomic.Pointer[refusals] // It is nil unless the server has refused since the last success.
 }
 
 // Accepted notes that a request has succeeded. It writes nothing in the usual case.
@@ -24,8 +31,8 @@ func (a *Access) Accepted() {
 	if !a.worked.Load() {
 		a.worked.Store(true)
 	}
-	if a.refusedSince.Load() != nil {
-		a.refusedSince.Store(nil)
+	if a.refused.Load() != nil {
+		a.refused.Store(nil)
 	}
 }
 
@@ -33,14 +40,18 @@ func (a *Access) Accepted() {
 func (a *Access) Worked() bool { return a.worked.Load() }
 
 // Passing notes a refusal, and reports whether it counts as an outage: a request has succeeded, and
-// less than [AccessGrace] has passed since the first refusal after the last success.
+// less than [AccessGrace] has passed since the first of the refusals that have followed each other since.
 func (a *Access) Passing() bool {
 	if !a.worked.Load() {
 		return false
 	}
-	a.refusedSince.CompareAndSwap(nil, new(time.Now()))
-	since := a.refusedSince.Load()
-	return since == nil || time.Since(*since) < AccessGrace
+	now := time.Now()
+	series, old := &refusals{now, now}, a.refused.Load()
+	if old != nil && now.Sub(old.last) < forgetAfter {
+		series.first = old.first
+	}
+	a.refused.CompareAndSwap(old, series) // If this fails, another call has newer news.
+	return now.Sub(series.first) < AccessGrace
 }
 
 // Refused notes that the server has refused a login with err. It returns err as an outage while

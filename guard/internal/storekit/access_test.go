@@ -35,5 +35,10 @@ func TestRefusalIsAnOutageForTwoMinutesOnceTheStoreHasWorked(t *testing.T) {
 			require.True(t, final(), "after two minutes")
 			require.ErrorContains(t, access.Refused(wrongPassword), "refused for two minutes")
 		}
+
+		time.Sleep(10*time.Minute - 1)
+		require.True(t, final(), "the same series")
+		time.Sleep(10 * time.Minute)
+		require.False(t, final(), "the next rotation")
 	})
 }
