@@ -12,6 +12,7 @@ package mysqlstore
 
 import (
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"regexp"
@@ -67,20 +68,35 @@ func Open(driver, dsn string) (*Store, error) {
 		}
 		return nil, fmt.Errorf("%w: mysqlstore.Open: %w", guard.ErrInvalid, err)
 	}
-	db.SetConnMaxIdleTime(time.Minute) // Firewalls forget idle connections.
-	s := &Store{table: table{&pool{db: db, running: make(chan struct{}, connections)}}}
-	s.table.widen()
-	s.locks = cas.New(s.table)
+	s := newStore(db)
 	if address != nil {
 		s.address = address[1]
 	}
 	return s, nil
 }
 
+// OpenConnector is like [Open], but has c make each connection, so c can supply a password that changes.
+// The Store never closes c. An error or panic of c is treated like one of the driver: a secret manager
+// that is down, for example, is an outage. A nil c is a [guard.ErrInvalid].
+func OpenConnector(c driver.Connector) (*Store, error) {
+	if c == nil {
+		return nil, fmt.Errorf("%w: mysqlstore.OpenConnector: the connector is nil", guard.ErrInvalid)
+	}
+	return newStore(safesql.OpenConnector(c)), nil
+}
+
+func newStore(db *sql.DB) *Store {
+	db.SetConnMaxIdleTime(time.Minute) // Firewalls forget idle connections.
+	s := &Store{table: table{&pool{db: db, running: make(chan struct{}, connections)}}}
+	s.table.widen()
+	s.locks = cas.New(s.table)
+	return s
+}
+
 // Close closes the connections. Close the Guard first, since it releases its locks.
 func (s *Store) Close() error { return errors.Join(s.locks.Close(), s.table.db.Close()) }
 
-// Address implements [guard.Checker]. It is empty if the DSN names no server.
+// Address implements [guard.Checker]. It is empty if the DSN names no server, and after [OpenConnector].
 func (s *Store) Address() string { return s.address }
 
 // CommandTarget tells package lockpage the kind of store. It returns no URL, which would need credentials.

@@ -27,6 +27,15 @@ func Open(name, dsn string) (_ *sql.DB, err error) {
 	return sql.OpenDB(connector{plain}), nil
 }
 
+// OpenConnector is like [sql.OpenDB], and recovers panics as [Open] does. It never closes c, so several
+// databases can share one.
+func OpenConnector(c driver.Connector) *sql.DB {
+	return sql.OpenDB(connector{sql.OpenDB(borrowed{c})})
+}
+
+// borrowed hides the Close method of a connector, which [sql.DB.Close] would call.
+type borrowed struct{ driver.Connector }
+
 // connector takes its connections from an ordinary database, which is the only way to reach the driver
 // that is registered under a name. [sql.DB.Driver] may return the driver inside the user's wrapper,
 // whose settings, such as a schema, would then be lost.

@@ -155,3 +155,30 @@ func TestTheRegisteredDriverMakesTheConnectionsAndAllAreClosed(t *testing.T) {
 	require.NoError(t, db.Close())
 	assert.Equal(t, innerConnector{connects: 1, closes: 1}, *c)
 }
+
+func TestAConnectorOfTheUserIsNeverClosed(t *testing.T) {
+	c := new(innerConnector)
+	for range 2 {
+		db := safesql.OpenConnector(c)
+		require.NoError(t, useAll(db))
+		require.NoError(t, db.Close())
+	}
+	assert.Equal(t, innerConnector{connects: 2}, *c)
+}
+
+func (f *fake) Connect(context.Context) (driver.Conn, error) { return f.Open("") }
+func (f *fake) Driver() driver.Driver                        { return f }
+
+func TestAPanicOfAConnectorOrItsConnectionCostsAnError(t *testing.T) {
+	for _, method := range []string{"Open", "Exec"} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &fake{panicsIn: method}
+			db := safesql.OpenConnector(f)
+			defer db.Close()
+			db.SetMaxOpenConns(1)
+			assert.True(t, storekit.IsPanic(useAll(db)), method)
+			f.panicsIn = ""
+			assert.NoError(t, useAll(db), method)
+		})
+	}
+}
