@@ -77,6 +77,21 @@ func (c *conn) ExecContext(ctx context.Context, query string, args []driver.Name
 	return nil, driver.ErrSkip
 }
 
+// setUp has a time limit of its own, since database/sql also connects without a deadline.
+func (c *conn) setUp(ctx context.Context, statement string) error {
+	ctx, cancel := storekit.Limit(ctx)
+	defer cancel()
+	if _, err := c.ExecContext(ctx, statement, nil); !errors.Is(err, driver.ErrSkip) {
+		return err
+	}
+	prepared, err := c.PrepareContext(ctx, statement)
+	if err != nil {
+		return err
+	}
+	_, err = prepared.(stmt).ExecContext(ctx, nil)
+	return errors.Join(err, prepared.Close())
+}
+
 // result reads the count at once, so that no call of the driver is left for later.
 func result(inner driver.Result, err error) (driver.Result, error) {
 	if err != nil {

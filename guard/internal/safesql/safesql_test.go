@@ -182,3 +182,44 @@ func TestAPanicOfAConnectorOrItsConnectionCostsAnError(t *testing.T) {
 		})
 	}
 }
+
+// setupConn fails the statement "setup", and counts how often it gets it.
+type setupConn struct {
+	countedConn
+	err    error
+	setups *int
+}
+
+func (c setupConn) Connect(context.Context) (driver.Conn, error) { *c.open++; return c, nil }
+
+func (c setupConn) Prepare(query string) (driver.Stmt, error) {
+	if query != "setup" {
+		return c.fake, nil
+	}
+	*c.setups++
+	return c.fake, c.err
+}
+
+func TestAConnectionIsSetUpOnceAndUsedUnlessThatBreaksIt(t *testing.T) {
+	for _, tc := range []struct {
+		err      error
+		panicsIn string
+		usable   bool
+	}{
+		{usable: true},
+		{err: errors.New("unknown variable"), usable: true},
+		{err: driver.ErrBadConn},
+		{panicsIn: "Exec"},
+	} {
+		var open, setups int
+		db := safesql.OpenConnector(setupConn{countedConn{&fake{panicsIn: tc.panicsIn}, &open}, tc.err, &setups}, "setup")
+		if tc.usable {
+			require.NoError(t, useAll(db))
+			assert.Equal(t, 1, setups)
+		} else {
+			require.ErrorContains(t, db.Ping(), "setting up")
+			assert.Zero(t, open)
+		}
+		require.NoError(t, db.Close())
+	}
+}
