@@ -51,6 +51,10 @@ func (c connection) QueryContext(ctx context.Context, _ string, _ []driver.Named
 	return noRows{}, ctx.Err()
 }
 
+func (connection) ExecContext(context.Context, string, []driver.NamedValue) (driver.Result, error) {
+	return driver.RowsAffected(0), nil
+}
+
 type noRows struct{}
 
 func (noRows) Columns() []string         { return nil }
@@ -106,5 +110,29 @@ func TestAtTheServersLimitStatementsShareTheOpenConnections(t *testing.T) {
 		require.NoError(t, send(20))
 		assert.EqualValues(t, 16, n.dialed.Load())
 		require.ErrorContains(t, new(network).client(t)(20), "Too many connections")
+	})
+}
+
+func TestAnAbandonedStatementKeepsItsConnectionUntilItsLimitOrClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &network{limit: 100}
+		n.dropped.Store(100)
+		s := openConnector(t, connectFunc(func() (driver.Conn, error) { return n.Open("") }))
+		abandon := func() {
+			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+			defer cancel()
+			began := time.Now()
+			require.ErrorIs(t, list(ctx, s), context.DeadlineExceeded)
+			assert.Equal(t, 50*time.Millisecond, time.Since(began))
+			synctest.Wait()
+			assert.EqualValues(t, 1, n.open.Load())
+		}
+		abandon()
+		time.Sleep(10 * time.Second)
+		assert.Zero(t, n.open.Load())
+		abandon()
+		require.NoError(t, s.Close())
+		synctest.Wait()
+		assert.Zero(t, n.open.Load())
 	})
 }

@@ -17,7 +17,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"time"
+	"strings"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
@@ -53,6 +53,12 @@ type Store struct {
 // dsnAddress finds the address in a DSN of go-sql-driver/mysql, and never a part of the password.
 var dsnAddress = regexp.MustCompile(`(?:^|@)\w+\(([^@()]*)\)/[^@]*$`)
 
+// dsnTLS finds the name of the TLS configuration in such a DSN, if it uses TCP.
+var dsnTLS = regexp.MustCompile(`(?:^|@)tcp\([^@()]*\)/[^@]*[?&]tls=([^&@]+)[^@]*$`)
+
+// builtInTLS lists the driver's own TLS configurations, which have no client certificate.
+var builtInTLS = []string{"0", "1", "false", "true", "skip-verify", "preferred"}
+
 // Open returns a Store on the database that sql.Open(driver, dsn) opens, which must be on the primary.
 // It sends nothing yet.
 //
@@ -60,7 +66,7 @@ var dsnAddress = regexp.MustCompile(`(?:^|@)\w+\(([^@()]*)\)/[^@]*$`)
 // It takes no *sql.DB, because the transactions of
 // the work could take all connections of a shared one, and keep a lock from being renewed.
 func Open(driver, dsn string) (*Store, error) {
-	db, err := safesql.Open(driver, dsn)
+	db, err := safesql.Open(driver, dsn, limitLockWaits)
 	address := dsnAddress.FindStringSubmatch(dsn)
 	if err != nil {
 		if address == nil && slices.Contains(sql.Drivers(), driver) { // The driver may quote the password as an address.
@@ -71,6 +77,9 @@ func Open(driver, dsn string) (*Store, error) {
 	s := newStore(db)
 	if address != nil {
 		s.address = address[1]
+		if tls := dsnTLS.FindStringSubmatch(dsn); tls != nil && !slices.Contains(builtInTLS, strings.ToLower(tls[1])) {
+			s.table.tlsAddress = s.address
+		}
 	}
 	return s, nil
 }
@@ -82,19 +91,17 @@ func OpenConnector(c driver.Connector) (*Store, error) {
 	if c == nil {
 		return nil, fmt.Errorf("%w: mysqlstore.OpenConnector: the connector is nil", guard.ErrInvalid)
 	}
-	return newStore(safesql.OpenConnector(c)), nil
+	return newStore(safesql.OpenConnector(c, limitLockWaits)), nil
 }
 
 func newStore(db *sql.DB) *Store {
-	db.SetConnMaxIdleTime(time.Minute) // Firewalls forget idle connections.
-	s := &Store{table: table{&pool{db: db, running: make(chan struct{}, connections)}}}
-	s.table.widen()
+	s := &Store{table: table{newPool(db)}}
 	s.locks = cas.New(s.table)
 	return s
 }
 
 // Close closes the connections. Close the Guard first, since it releases its locks.
-func (s *Store) Close() error { return errors.Join(s.locks.Close(), s.table.db.Close()) }
+func (s *Store) Close() error { return errors.Join(s.locks.Close(), s.table.close()) }
 
 // Address implements [guard.Checker]. It is empty if the DSN names no server, and after [OpenConnector].
 func (s *Store) Address() string { return s.address }

@@ -4,36 +4,50 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"fmt"
-	"regexp"
+	"database/sql/driver"
+	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 const connections = 16
 
-// The driver is not imported, so errors are recognized by their text.
-//
-// Source: https://dev.mysql.com/doc/mysql-errors/8.4/en/server-error-reference.html
-var (
-	conflicted = regexp.MustCompile(`^Error (1020|1062|1213)\b`)                                                                  // changed row, duplicate key, deadlock
-	unprepared = regexp.MustCompile(`^Error (1054|1142|1143|1146)\b`)                                                             // missing column, right or table
-	refused    = regexp.MustCompile(`^Error (1044|1045|1046|1049|1130|1193|1231|1698|1820|1862|3118|3159|4151)\b`)                // login, database or parameter
-	full       = regexp.MustCompile(`^Error (1040|1203|1226)\b`)                                                                  // too many connections
-	mistyped   = regexp.MustCompile(`^Error (1064|1115|1229|1232|1238|1253|1273|1298)\b|^unknown collation|^this user requires `) // a parameter of the DSN
-	untrusted  = regexp.MustCompile(`x509: |does not support TLS`)
-)
+// limitLockWaits has the server end a statement before the store gives up on it. MySQL does not notice
+// that the client of a waiting statement has left, so each abandoned one would keep its session. The
+// limits are in seconds and apply to each wait; two waits fit into [storekit.CallLimit].
+const limitLockWaits = `SET SESSION lock_wait_timeout = 4, SESSION innodb_lock_wait_timeout = 4`
 
 // pool runs statements and classifies their errors.
 type pool struct {
 	db       *sql.DB
+	life     context.Context
+	end      context.CancelFunc
 	running  chan struct{} // It has one element for each statement in its first second.
 	narrowed atomic.Bool
-	reached  atomic.Bool // From then on a TLS error is an outage, as in a rotation of certificates.
+
+	tlsAddress string // It is set if the DSN may have a client certificate.
+
+	// Each verb needs a right of its own, so a read that succeeds says nothing about a write.
+	access storekit.Access
+	rights map[string]*storekit.Access
+}
+
+func newPool(db *sql.DB) *pool {
+	db.SetConnMaxIdleTime(time.Minute) // Firewalls forget idle connections.
+	p := &pool{db: db, running: make(chan struct{}, connections)}
+	p.rights = map[string]*storekit.Access{"SELECT": {}, "INSERT": {}, "UPDATE": {}, "DELETE": {}}
+	p.life, p.end = context.WithCancel(context.Background())
+	p.widen()
+	return p
+}
+
+func (p *pool) close() error {
+	p.end()
+	return p.db.Close()
 }
 
 // dropIdle follows a failure or a long silence, since the other connections lead to the same server.
@@ -59,59 +73,94 @@ func (p *pool) narrow() bool {
 	return open > 0
 }
 
-func (p *pool) run(ctx context.Context, statement func() error) error {
+// run returns when ctx ends, but a statement that has been sent goes on and keeps its connection. To
+// cancel it would free a slot in the pool while the server still has the session.
+func (p *pool) run(ctx context.Context, verb string, statement func(context.Context, *sql.Conn) error) error {
 	select {
 	case p.running <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	leave := sync.OnceFunc(func() { <-p.running })
-	defer leave()
-	defer time.AfterFunc(time.Second, func() { p.dropIdle(); leave() }).Stop()
-	err := statement()
-	for tries := 1; err != nil && full.MatchString(err.Error()); tries++ { // The statement has not run.
-		if !p.narrow() || tries == connections {
-			return err
+	err := storekit.Await(ctx, func() error {
+		leave := sync.OnceFunc(func() { <-p.running })
+		defer leave()
+		defer time.AfterFunc(time.Second, func() { p.dropIdle(); leave() }).Stop()
+		err := p.send(ctx, statement)
+		for tries := 1; matches(full, err); tries++ { // The statement has not run.
+			if !p.narrow() || tries == connections {
+				return err
+			}
+			err = p.send(ctx, statement)
 		}
-		err = statement()
+		return p.classify(verb, err)
+	})
+	if errors.Is(err, storekit.ErrSilent) { // The caller adds that text itself.
+		return ctx.Err()
 	}
-	switch {
-	case err == nil:
-		p.reached.Store(true)
-		return nil
-	case unprepared.MatchString(err.Error()):
-		return fmt.Errorf("%w: run mysqlstore.Schema in a migration, and GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast: %w", guard.ErrUnsupported, err)
-	case refused.MatchString(err.Error()), mistyped.MatchString(err.Error()), !p.reached.Load() && untrusted.MatchString(err.Error()):
-		return storekit.MaybeGranted(storekit.Permanent(err)) // database/sql may have sent it on another connection before.
-	}
-	p.dropIdle()
 	return err
 }
 
+// send makes three attempts on bad connections, as [sql.DB] does and [sql.Conn] does not.
+func (p *pool) send(ctx context.Context, statement func(context.Context, *sql.Conn) error) error {
+	for tries := 1; ; tries++ {
+		conn, err := p.connect(ctx)
+		if err != nil {
+			return err
+		}
+		sent, cancel := context.WithTimeout(p.life, storekit.CallLimit)
+		err = statement(sent, conn)
+		if matches(refused, err) || matches(denied, err) {
+			// A session keeps the expired password and the database-wide rights that it had at its login.
+			_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // This closes it.
+		}
+		_ = conn.Close()
+		cancel()
+		if !errors.Is(err, driver.ErrBadConn) || tries == 3 {
+			return err
+		}
+		if tries == 2 {
+			p.dropIdle()
+		}
+	}
+}
+
+// query never calls each after it has returned, although the statement may still be running.
 func (p *pool) query(ctx context.Context, query string, each func(*sql.Rows) error) error {
-	return p.run(ctx, func() error {
-		rows, err := p.db.QueryContext(ctx, query)
+	var scanning sync.Mutex
+	defer func() { scanning.Lock(); defer scanning.Unlock() }()
+	scan := func(rows *sql.Rows) error {
+		scanning.Lock()
+		defer scanning.Unlock()
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		return each(rows)
+	}
+	return p.run(ctx, "SELECT", func(ctx context.Context, conn *sql.Conn) error {
+		rows, err := conn.QueryContext(ctx, query)
 		if err != nil {
 			return err
 		}
 		defer rows.Close()
 		for err == nil && rows.Next() {
-			err = each(rows)
+			err = scan(rows)
 		}
 		return cmp.Or(err, rows.Err())
 	})
 }
 
+// exec runs an INSERT, UPDATE or DELETE.
 func (p *pool) exec(ctx context.Context, statement string) (changed bool, err error) {
 	var n int64
-	err = p.run(ctx, func() error {
-		result, err := p.db.ExecContext(ctx, statement)
+	verb, _, _ := strings.Cut(statement, " ")
+	err = p.run(ctx, verb, func(ctx context.Context, conn *sql.Conn) error {
+		result, err := conn.ExecContext(ctx, statement)
 		if err == nil {
 			n, err = result.RowsAffected()
-		} else if conflicted.MatchString(err.Error()) {
+		} else if matches(conflicted, err) {
 			err = nil
 		}
 		return err
 	})
-	return n > 0, err
+	return err == nil && n > 0, err // After an error the statement may still be running.
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
-	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
@@ -96,7 +95,7 @@ func scan(rows *sql.Rows, name string) (row cas.Row, err error) {
 	case !writable: // Its rows may lag, and an administrator could still write them.
 		return row, errors.New("the server is read-only, as a replica is; connect to the primary")
 	case !autocommit:
-		return row, storekit.Permanent(errors.New("autocommit is off; add autocommit=1 to the parameters of the connection"))
+		return row, errAutocommit
 	}
 	name = cmp.Or(name, string(stored))
 	row.Now, row.Reserved = time.UnixMicro(micros).UTC(), time.Duration(reserved-micros)*time.Microsecond

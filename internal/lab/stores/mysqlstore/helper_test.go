@@ -58,6 +58,20 @@ func onBoth(t *testing.T, test func(*testing.T, database)) {
 	}
 }
 
+// atOnce runs each test on both servers, with a database of its own. It is for tests that mostly wait,
+// of which t.Parallel would run only as many as there are cores.
+func atOnce(t *testing.T, tests map[string]func(*testing.T, database)) {
+	t.Helper()
+	onBoth(t, func(t *testing.T, d database) {
+		var all sync.WaitGroup
+		for name, test := range tests {
+			own := database{flavor: d.flavor, name: "d" + strings.ToLower(rand.Text())}
+			all.Go(func() { t.Run(name, func(t *testing.T) { test(t, own.createOn(t, d.server)) }) })
+		}
+		all.Wait()
+	})
+}
+
 func (d database) createOn(t *testing.T, server *mysqlserver.Server) database {
 	t.Helper()
 	d.server, d.admin = server, connect(t, server.DSN())

@@ -150,8 +150,11 @@ func TestAMissingTableOrRightNamesTheRemedy(t *testing.T) {
 		assert.Empty(t, advice(t, s)["rights"])
 
 		d.exec(t, "DROP TABLE holdfast")
-		require.ErrorIs(t, s.Check(t.Context()), guard.ErrUnsupported)
-		require.ErrorContains(t, refusal(t, s), "mysqlstore.Schema")
+		fresh := open(t, d.dsn)
+		require.ErrorIs(t, fresh.Check(t.Context()), guard.ErrUnsupported)
+		require.ErrorContains(t, refusal(t, fresh), "mysqlstore.Schema")
+		requireOutage(t, s.Check(t.Context()), "mysqlstore.Schema")
+		requireOutage(t, refusal(t, s), "mysqlstore.Schema")
 		d.exec(t, mysqlstore.Schema())
 		acquire(t, s, "x")
 	})

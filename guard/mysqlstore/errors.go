@@ -1,0 +1,78 @@
+package mysqlstore
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+)
+
+// The driver is not imported, so errors are recognized by their text.
+//
+// Source: https://dev.mysql.com/doc/mysql-errors/8.4/en/server-error-reference.html
+var (
+	conflicted = regexp.MustCompile(`^Error (1020|1062|1213)\b`) // changed row, duplicate key, deadlock
+	blocked    = regexp.MustCompile(`^Error 1205\b`)             // lock wait timeout
+	noTable    = regexp.MustCompile(`^Error 1146\b`)
+	denied     = regexp.MustCompile(`^Error (1054|1142|1143)\b`)                                                                  // missing column or right
+	refused    = regexp.MustCompile(`^Error (1044|1045|1046|1049|1130|1193|1231|1698|1820|1862|3118|3159|4151)\b`)                // login, database or parameter
+	full       = regexp.MustCompile(`^Error (1040|1203|1226)\b`)                                                                  // too many connections
+	mistyped   = regexp.MustCompile(`^Error (1064|1115|1229|1232|1238|1253|1273|1298)\b|^unknown collation|^this user requires `) // a parameter of the DSN
+	untrusted  = regexp.MustCompile(`x509: |does not support TLS|remote error: tls: .*certificate`)
+	hungUp     = regexp.MustCompile(`^(invalid|bad) connection$|^write tcp .*(broken pipe|connection reset by peer)$`)
+)
+
+var errAutocommit = errors.New("autocommit is off; add autocommit=1 to the parameters of the connection")
+
+// matches also examines the errors that err wraps, since a connector may add a text of its own.
+func matches(text *regexp.Regexp, err error) bool {
+	for ; err != nil; err = errors.Unwrap(err) {
+		if text.MatchString(err.Error()) {
+			return true
+		}
+	}
+	return false
+}
+
+// classify notes the outcome of a statement. Whatever shows a wrong setup is an outage at first if the
+// same thing has worked before: a password may be in rotation, or a dump may be replacing the table.
+func (p *pool) classify(verb string, err error) error {
+	switch {
+	case err == nil:
+		p.access.Accepted()
+		p.rights[verb].Accepted()
+		return nil
+	case matches(noTable, err):
+		return unprepared(&p.access, err)
+	case matches(denied, err):
+		return unprepared(p.rights[verb], err)
+	case matches(refused, err), matches(mistyped, err):
+		return p.refusal(err) // The other connections stay, since they may be the only ones that work.
+	case !p.access.Worked() && (matches(untrusted, err) || errors.Is(err, errCertificate)):
+		return p.refusal(err)
+	case matches(blocked, err):
+		return fmt.Errorf("a backup or a transaction has locked the table holdfast or a row of it: %w", err)
+	}
+	p.dropIdle()
+	if errors.Is(err, errAutocommit) {
+		return p.refusal(err)
+	}
+	return err
+}
+
+func (p *pool) refusal(err error) error {
+	if p.access.Passing() {
+		return err
+	}
+	return storekit.MaybeGranted(p.access.Refused(err)) // The statement may have been sent on another connection before.
+}
+
+func unprepared(a *storekit.Access, err error) error {
+	err = fmt.Errorf("run mysqlstore.Schema in a migration, and GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast: %w", err)
+	if a.Passing() {
+		return err
+	}
+	return fmt.Errorf("%w: %w", guard.ErrUnsupported, err)
+}
