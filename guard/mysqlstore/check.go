@@ -14,10 +14,15 @@ const settingsQuery = `SELECT VERSION(), @@innodb_flush_log_at_trx_commit, @@log
 	(SELECT engine FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'holdfast'), ' with names as ',
 	(SELECT data_type FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = 'holdfast' AND column_name = 'name')) LIMIT 1`
 
+// writersQuery yields a row if several servers accept writes. Unlike SELECT, it accepts unknown variables.
+const writersQuery = `SHOW GLOBAL VARIABLES WHERE Variable_name = 'wsrep_on' AND Value = 'ON'
+	OR Variable_name = 'group_replication_single_primary_mode' AND Value = 'OFF'`
+
 // Check implements [guard.Checker].
 func (s *Store) Check(ctx context.Context) error { return s.Diagnose(ctx).Err() }
 
-// Diagnose implements [guard.Checker]. It warns of settings under which a crash can lose a grant.
+// Diagnose implements [guard.Checker]. It warns of settings under which a crash can lose a grant, and of
+// a cluster in which several servers accept writes.
 func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	found := probe.Run(ctx, s, probe.Options{Shared: true})
 	if found.Err() != nil {
@@ -46,5 +51,27 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	if err := s.table.Sweep(ctx); err != nil {
 		found = append(found, guard.Finding{Topic: "rights", Text: "idle rows cannot be deleted", Advice: err.Error()})
 	}
-	return append(found, guard.Finding{Topic: "version", Text: version}, schema, durable, replicas)
+	found = append(found, guard.Finding{Topic: "version", Text: version}, schema, durable, replicas)
+	return append(found, s.writers(ctx)...)
+}
+
+// writers returns a warning on a Galera node, and on a member of a multi-primary replication group.
+func (s *Store) writers(ctx context.Context) guard.Findings {
+	var variable, value string
+	err := s.table.query(ctx, writersQuery, func(r *sql.Rows) error { return r.Scan(&variable, &value) })
+	switch {
+	case err != nil:
+		return guard.Findings{{Topic: "replicas", Text: "the cluster settings cannot be read", Advice: err.Error()}}
+	case variable == "":
+		return nil
+	}
+	cluster := "Group Replication"
+	if variable == "wsrep_on" {
+		cluster = "Galera"
+	}
+	return guard.Findings{{
+		Topic:  "replicas",
+		Text:   fmt.Sprintf("%s accepts writes on several servers (%s is %s)", cluster, variable, value),
+		Advice: "route all processes to the same server, or they read stale rows and a job can run twice",
+	}}
 }
