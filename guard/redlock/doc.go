@@ -26,7 +26,8 @@
 // So a rolling restart of nodes without persistence loses what nobody reads between the restarts.
 // Give the nodes an append-only file if that matters.
 //
-// A [guard.Save] that failed may have reached some nodes. Readers may get its value until the next
-// holder has loaded or saved. A node that is unreachable from then until 15 minutes after the
-// newer value has expired or was deleted can bring it back.
+// A [guard.Save] that failed may have reached some nodes. Its value may appear until the next holder
+// has loaded or saved, and not afterwards. Once any reader has got a value, none gets an older one.
+// Both hold only while no node loses data. A node that is unreachable until 15 minutes after a value
+// has expired or was deleted can also bring an older state back.
 package redlock

@@ -13,14 +13,14 @@ import (
 // Save implements [guard.Saver]. It checks the lease before it writes, since a value that a former
 // holder left on a single node would be the newest one for the next reader.
 func (q *quorum) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.Version, error) {
-	owned, err := q.owned(ctx, l)
+	owned, _, err := q.owned(ctx, l)
 	if err != nil {
 		return guard.Version{}, err
 	}
 	// A node remembers a version for as long as the value that it replaces would have lasted, so it
 	// has to have that value.
 	if len(owned.having(owned.newest().Version)) < q.need {
-		if _, err := q.loadNewest(ctx, l.Name); err != nil {
+		if _, err := q.readRepaired(ctx, l.Name, q.nodes); err != nil {
 			return guard.Version{}, err
 		}
 	}
@@ -65,10 +65,15 @@ func (q *quorum) ListJobs(ctx context.Context, each func(name string, v guard.Sa
 		})
 }
 
-// loadNewest returns the newest value once a majority has it, so that no later reader gets an older one.
+// loadNewest returns the newest value once no later reader can get an older one.
 func (q *quorum) loadNewest(ctx context.Context, name string) (guard.Saved, error) {
+	return q.settle(ctx, name, q.nodes, guard.Version{})
+}
+
+// readRepaired returns the newest value of the voters once a majority has it, or a higher version.
+func (q *quorum) readRepaired(ctx context.Context, name string, voters []*node) (guard.Saved, error) {
 	for {
-		read, err := q.read(ctx, name, q.nodes)
+		read, err := q.read(ctx, name, voters)
 		if err != nil {
 			return guard.Saved{}, err
 		}
@@ -89,44 +94,29 @@ func (q *quorum) loadNewest(ctx context.Context, name string) (guard.Saved, erro
 	}
 }
 
-// sealCount is above the number of writes that any holder makes.
-const sealCount = 1 << 52
-
 // loadAsHolder reads a majority on which l stood before the read, so it sees every write that an
-// earlier holder can still have confirmed. Then it seals the result: it writes it back with a
-// version above those of all earlier holders and below those of l. Their unconfirmed writes, on
-// other nodes or still on the way, can then never be the newest.
-//
-// An attempt that failed may have sealed another value on a minority. So attempts take turns, and
-// each has a higher version than the one before.
+// earlier holder can still have confirmed. Their unconfirmed writes, on other nodes or still on the
+// way, must never be the newest afterwards, so the result needs a version above all of theirs.
 func (q *quorum) loadAsHolder(ctx context.Context, l guard.Lease) (guard.Saved, error) {
-	owned, err := q.owned(ctx, l)
+	owned, b, err := q.owned(ctx, l)
 	if err != nil {
 		return guard.Saved{}, err
 	}
-	if len(owned.having(guard.Version{Token: l.Token})) > 0 { // l has written, which shuts the others out too.
-		if v, err := q.loadNewest(ctx, l.Name); err != nil || v.Version.Token >= l.Token {
-			return v, err
-		}
+	q.linger(ctx, b, owned)
+	floor := guard.Version{Token: l.Token - 1, Count: sealCount}
+	if len(owned.having(owned.newest().Version)) == len(q.nodes) {
+		floor = guard.Version{} // No node has such a write, and none would accept one.
 	}
-	read, err := q.read(ctx, l.Name, owned.having(guard.Version{}))
-	if err != nil {
-		return guard.Saved{}, err
-	}
-	sealed := read.newest()
-	if sealed.Version.Token < l.Token {
-		sealed.Version = guard.Version{Token: l.Token - 1, Count: sealCount + q.seals.Add(1)}
-	}
-	if _, err := q.write(ctx, l, sealed); err != nil {
-		return guard.Saved{}, err
-	}
-	return read.newest(), nil
+	return q.settle(ctx, l.Name, owned.having(guard.Version{}), floor)
 }
 
 // turn is one call of loadAsHolder.
 type turn struct {
 	done chan struct{}
-	err  error // set before done is closed
+
+	// These are set before done is closed.
+	settled guard.Version
+	err     error
 }
 
 // loadInTurn runs one loadAsHolder at a time for l. The calls that have waited for a successful one
@@ -136,7 +126,7 @@ func (q *quorum) loadInTurn(ctx context.Context, l guard.Lease) (guard.Saved, er
 		running, taken := q.turns.LoadOrStore(l.Owner, mine)
 		if !taken {
 			v, err := q.loadAsHolder(ctx, l)
-			mine.err = err
+			mine.settled, mine.err = v.Version, err
 			q.turns.Delete(l.Owner)
 			close(mine.done)
 			return v, err
@@ -147,6 +137,11 @@ func (q *quorum) loadInTurn(ctx context.Context, l guard.Lease) (guard.Saved, er
 		case <-ctx.Done():
 			return guard.Saved{}, context.Cause(ctx)
 		}
+		if other.err == nil {
+			if v, err := q.readRepaired(ctx, l.Name, q.nodes); err != nil || v.Version == other.settled {
+				return v, err
+			}
+		}
 		if other.err == nil || isLost(other.err) {
 			return q.loadNewest(ctx, l.Name)
 		}
@@ -155,12 +150,11 @@ func (q *quorum) loadInTurn(ctx context.Context, l guard.Lease) (guard.Saved, er
 
 // owned returns the stored versions of a majority on which l stands. The zero version that it
 // offers them is never stored.
-func (q *quorum) owned(ctx context.Context, l guard.Lease) (*votes, error) {
+func (q *quorum) owned(ctx context.Context, l guard.Lease) (*votes, *ballot, error) {
 	if l.Owner == "" {
-		return nil, &guard.LostError{Name: l.Name, Token: l.Token, Reason: guard.LostGone}
+		return nil, nil, &guard.LostError{Name: l.Name, Token: l.Token, Reason: guard.LostGone}
 	}
-	v, _, err := q.majority(ctx, l, q.nodes, func(ctx context.Context, n *node) reply { return n.save(ctx, l, guard.Saved{}) })
-	return v, err
+	return q.majority(ctx, l, q.nodes, func(ctx context.Context, n *node) reply { return n.save(ctx, l, guard.Saved{}) })
 }
 
 // write stores v on a majority that checks the owner, and copies it to the nodes that lack the lease.
@@ -192,18 +186,20 @@ func (q *quorum) spread(ctx context.Context, name string, v guard.Saved, have []
 
 // read returns the values of all nodes that answer in time, which include a majority of voters.
 func (q *quorum) read(ctx context.Context, name string, voters []*node) (*votes, error) {
-	read, b, err := q.majority(ctx, named(name), voters, func(ctx context.Context, n *node) reply {
-		var v guard.Saved
-		err := use(n, func(s guard.Saver) (err error) {
-			v, err = s.Load(ctx, named(name))
-			return err
-		})
-		return reply{found: &found{saved: v, at: time.Now()}, err: err}
-	})
+	read, b, err := q.majority(ctx, named(name), voters, func(ctx context.Context, n *node) reply { return n.load(ctx, name) })
 	if err == nil {
 		q.linger(ctx, b, read)
 	}
 	return read, err
+}
+
+func (n *node) load(ctx context.Context, name string) reply {
+	var v guard.Saved
+	err := use(n, func(s guard.Saver) (err error) {
+		v, err = s.Load(ctx, named(name))
+		return err
+	})
+	return reply{found: &found{saved: v, at: time.Now()}, err: err}
 }
 
 func (n *node) save(ctx context.Context, l guard.Lease, v guard.Saved) reply {

@@ -138,3 +138,60 @@ func TestConcurrentLoadsOfOneHolder(t *testing.T) {
 		}
 	})
 }
+
+// The holder's seal of "1" has reached only node 2, and the holder has died.
+func TestAReaderOutbidsASealThatWasNeverFinished(t *testing.T) {
+	onThreeNodes(t, func(t *testing.T, nodes []*faults, q guard.Store, former guard.Lease) {
+		save(t, q, former, 1, "1")
+		save(t, nodes[2], former, 2, "2")
+		time.Sleep(former.TTL)
+		without(nodes[2], func() {
+			l, saves := rival(t, q, "x", time.Minute), 0
+			nodes[0].before = func(request string) {
+				if request == "Save" {
+					if saves++; saves == 3 { // It follows the check of the lease and the claim.
+						nodes[0].mode.Store(refuses)
+					}
+				}
+			}
+			_, err := q.(guard.Saver).Load(t.Context(), l)
+			require.ErrorIs(t, err, guard.ErrUnavailable)
+		})
+		nodes[0].mode.Store(passes)
+		time.Sleep(23 * time.Hour) // The claim has to last as long as the value.
+		without(nodes[1], func() { assert.Equal(t, "2", load(t, q, guard.Lease{})) })
+		without(nodes[2], func() { assert.Equal(t, "2", load(t, q, guard.Lease{})) })
+	})
+}
+
+func TestAHoldersLoadWritesNothingIfAllNodesAgree(t *testing.T) {
+	onThreeNodes(t, func(t *testing.T, _ []*faults, q guard.Store, former guard.Lease) {
+		save(t, q, former, 1, "1")
+		time.Sleep(former.TTL)
+		l := rival(t, q, "x", time.Minute)
+		synctest.Wait()
+		v, err := q.(guard.Saver).Load(t.Context(), l)
+		require.NoError(t, err)
+		assert.Equal(t, guard.Version{Token: former.Token, Count: 1}, v.Version)
+	})
+}
+
+func TestAHoldersLoadShutsOutAWriteOnANodeThatFailsMeanwhile(t *testing.T) {
+	onThreeNodes(t, func(t *testing.T, nodes []*faults, q guard.Store, former guard.Lease) {
+		save(t, q, former, 1, "1")
+		save(t, nodes[2], former, 2, "2")
+		time.Sleep(former.TTL)
+		l := rival(t, q, "x", time.Minute)
+		synctest.Wait()
+		nodes[2].before = func(request string) {
+			if request == "Load" {
+				nodes[2].mode.Store(refuses)
+			}
+		}
+		assert.Equal(t, "1", load(t, q, l))
+		synctest.Wait()
+		nodes[2].before = func(string) {}
+		nodes[2].mode.Store(passes)
+		assert.Equal(t, "1", load(t, q, guard.Lease{}))
+	})
+}
