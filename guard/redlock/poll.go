@@ -33,6 +33,9 @@ func (q *quorum) poll(ctx context.Context, r guard.Request, v *votes) (fence.Tok
 		if len(v.held) > 0 && q.silent(v) {
 			return true // rivals will ask again, and so will we
 		}
+		if final := countPermanent(v.errs); granted+pending < q.need && final < q.need && final+pending >= q.need {
+			return false // The remaining nodes decide whether this is an outage or final.
+		}
 		best := token.votes + pending // no other value can still win more
 		return token.votes >= q.need || (granted+pending < q.need && v.clear(len(q.nodes), q.need)) || (best < q.need && granted >= q.need)
 	})
