@@ -18,11 +18,24 @@ func (s *Store) ask(ctx context.Context, query string, args []any, answer ...any
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, storekit.CallLimit, errSilent)
 	defer cancel()
-	return s.explain(ctx, storekit.Await(ctx, func() error {
+	err := storekit.Await(ctx, func() error {
 		ctx, stop := linger(ctx)
 		defer stop()
 		return s.query(ctx, query, func() ([]any, [][]any) { return args, [][]any{answer} })
-	}))
+	})
+	access := s.accessOf(query)
+	if err == nil {
+		access.Accepted()
+	}
+	return s.explain(ctx, access, err)
+}
+
+func (s *Store) accessOf(query string) *storekit.Access {
+	access, ok := s.queries.Load(query)
+	if !ok {
+		access, _ = s.queries.LoadOrStore(query, new(storekit.Access))
+	}
+	return access.(*storekit.Access)
 }
 
 // linger returns a context that ends a while after ctx. Drivers close the connection of a cancelled

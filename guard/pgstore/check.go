@@ -14,7 +14,8 @@ var _ guard.Checker = (*Store)(nil)
 
 const minVersion = 14
 
-// Address implements [guard.Checker]. It is empty if the connection string names no host.
+// Address implements [guard.Checker]. It is empty if the connection string names no host, and
+// after [OpenConnector].
 func (s *Store) Address() string { return s.address }
 
 // Check implements [guard.Checker].

@@ -40,9 +40,12 @@ const (
 // missing are the SQLSTATEs of an unknown function, table and schema.
 var missing = []string{"42883", "42P01", "3F000"}
 
-// lasting are those that stay the same until somebody acts: no right to use the table, no such role,
-// a wrong password, no such database.
-var lasting = []string{insufficientPrivilege, "28000", "28P01", "3D000"}
+// badLogin are those of a role that is unknown or not admitted, a wrong password, and an unknown database.
+var badLogin = []string{"28000", "28P01", "3D000"}
+
+// pooledLogin are the messages with which PgBouncer refuses a client, or reports that the server has
+// refused it. They have no SQLSTATE of their own.
+var pooledLogin = []string{"authentication failed", "is not permitted to log in", "pg_hba.conf", "permission denied for database"}
 
 func sqlState(err error) string {
 	if e, ok := errors.AsType[interface {
@@ -65,7 +68,7 @@ var badParameter = []string{"42704", "22023", "55P02", "42601"}
 
 // badSetup are the messages of configuration errors that have no SQLSTATE of their own.
 var badSetup = []string{
-	"no such database", "unsupported startup parameter", "authentication failed", "SSL required", // PgBouncer
+	"no such database", "unsupported startup parameter", "SSL required", // PgBouncer
 	"cannot parse `", "server refused TLS connection", // pgx
 	"wrong value for", "unsupported sslmode", "in connection info string", "SSL is not enabled on the server", // lib/pq
 	"x509: certificate signed by unknown authority", "x509: certificate is valid for", "x509: cannot validate certificate for",
@@ -79,8 +82,25 @@ func misconfigured(err error) bool {
 	if errors.As(err, &joined) {
 		return !slices.ContainsFunc(joined.Unwrap(), func(attempt error) bool { return !misconfigured(attempt) })
 	}
-	return slices.Contains(badParameter, sqlState(err)) ||
-		slices.ContainsFunc(badSetup, func(text string) bool { return strings.Contains(err.Error(), text) })
+	return slices.Contains(badParameter, sqlState(err)) || mentions(err, badSetup) || mentions(err, pooledLogin)
+}
+
+func mentions(err error, texts []string) bool {
+	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(err.Error(), text) })
+}
+
+// refusesLogin reports whether the server has turned the connection down, and not only a statement.
+// PgBouncer logs in to the server when it has a statement for it, so unsent may be false even then.
+func refusesLogin(err error, unsent bool) bool {
+	code := sqlState(err)
+	return !notReady(err) && (slices.Contains(badLogin, code) || unsent && code == insufficientPrivilege ||
+		code != "" && mentions(err, pooledLogin) && misconfigured(err))
+}
+
+// ofDriver reports whether err is known to come from the server, pgx or lib/pq. Any other error of a
+// user's connector may be about another service, whose certificate or password says nothing about ours.
+func ofDriver(err error) bool {
+	return sqlState(err) != "" || mentions(err, []string{"failed to connect to `", "pq: "})
 }
 
 // notReady reports whether any attempt to connect found a server that is full, starting or stopping.
@@ -112,23 +132,30 @@ func mayBeOneCall(err error) bool {
 	return !unsent && !breaks(err) && !slices.Contains(missing, code) && code != insufficientPrivilege
 }
 
-func (s *Store) explain(ctx context.Context, err error) error {
+// explain turns the outcome of a statement into the store's error. access is that of the statement: what
+// has worked before may be missing for a moment, as during a restore, and anything else was never set up.
+func (s *Store) explain(ctx context.Context, access *storekit.Access, err error) error {
 	unsent, _ := errors.AsType[*connectError](err)
 	switch code := sqlState(err); {
 	case err == nil:
+		s.login.Accepted()
 		return nil
+	case unsent != nil && s.connector && !ofDriver(err) && ctx.Err() == nil:
+	case refusesLogin(err, unsent != nil):
+		return s.login.Refused(err)
+	case code == insufficientPrivilege && unsent == nil:
+		return access.Refused(err)
+	case slices.Contains(missing, code) && access.Passing():
 	case slices.Contains(missing, code):
 		return fmt.Errorf("%w: %s: %w", guard.ErrUnsupported, schemaAdvice, err)
 	case strings.Contains(err.Error(), "unsupported startup parameter: search_path"):
-		return storekit.Permanent(fmt.Errorf("behind PgBouncer use pgstore.InSchema or ALTER ROLE ... SET search_path: %w", err))
+		return s.login.Refused(fmt.Errorf("behind PgBouncer use pgstore.InSchema or ALTER ROLE ... SET search_path: %w", err))
 	case strings.Contains(err.Error(), "bouncer config error"):
 		return s.setupError(fmt.Errorf("PgBouncer has no such database, or no user for it: %w", err))
 	case strings.Contains(err.Error(), "query_wait_timeout"):
 		err = fmt.Errorf("%w (%s)", err, poolAdvice)
 	case unprepared(err):
 		return fmt.Errorf("%w: behind PgBouncer pgx needs default_query_exec_mode=exec, and lib/pq binary_parameters=yes: %w", guard.ErrUnavailable, err)
-	case slices.Contains(lasting, code) && !notReady(err):
-		return storekit.Permanent(err)
 	case unsent != nil && misconfigured(unsent):
 		return s.setupError(err)
 	case ctx.Err() != nil:
@@ -138,9 +165,9 @@ func (s *Store) explain(ctx context.Context, err error) error {
 }
 
 // setupError makes err permanent unless the store's settings have worked before. In that case the server
-// is being changed, as in a rotation of certificates. A refused password is always permanent.
+// is being changed, as in a rotation of certificates.
 func (s *Store) setupError(err error) error {
-	if s.pool.served.Load() > 0 && !strings.Contains(err.Error(), "authentication failed") {
+	if s.pool.served.Load() > 0 {
 		return fmt.Errorf("%w: %w", guard.ErrUnavailable, err)
 	}
 	return storekit.Permanent(err)

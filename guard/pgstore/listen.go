@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
-// Option changes how [Open] makes a Store.
+// Option changes how [Open] or [OpenConnector] makes a Store.
 type Option func(*Store)
 
 // Listen makes PostgreSQL notify the next waiter, which is faster than polling. database/sql cannot
@@ -35,7 +35,8 @@ type Option func(*Store)
 //
 // The Store calls listen when somebody waits for the first time, and again a second after it has
 // returned or panicked, until Close. A notification that is lost costs up to 100 ms. PgBouncer in
-// transaction mode passes none on: connect to the server itself.
+// transaction mode passes none on: connect to the server itself. If the password changes, listen has
+// to fetch the current one on each call.
 func Listen(listen func(ctx context.Context, heard func(payload string)) error) Option {
 	return func(s *Store) { s.listen = listen }
 }

@@ -2,6 +2,8 @@ package pgstore
 
 import (
 	"context"
+	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"strings"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
@@ -23,6 +26,12 @@ type Store struct {
 	schema  string      // see InSchema
 	ownTx   atomic.Bool // READ COMMITTED is not the default here
 	waiters waiters
+
+	connector bool // The connections come from a connector of the user's.
+
+	// Each statement has an Access of its own, so that one that works does not hide one that is refused.
+	login   storekit.Access
+	queries sync.Map // the *storekit.Access of each statement that is no verb, by its text
 
 	late storekit.Expiring[struct{}] // owners of which a request may still be on its way
 
@@ -41,7 +50,22 @@ type Store struct {
 // shared one with the work, transactions could take all connections, and a lock would be lost
 // because its renewal gets none.
 func Open(driver, url string, opts ...Option) (*Store, error) {
-	s := &Store{address: address(url), waiters: waiters{byOwner: map[string]*waiter{}}}
+	dsn := withoutPoolParameters(url)
+	return setUp(&Store{address: address(url)}, func() (*sql.DB, error) { return safesql.Open(driver, dsn) }, opts)
+}
+
+// OpenConnector is like [Open], but has c make each connection, so c can supply a password that changes.
+// The Store never closes c. An error of c itself, such as a secret manager that is down, is an outage.
+// A nil c is a [guard.ErrInvalid].
+func OpenConnector(c driver.Connector, opts ...Option) (*Store, error) {
+	if c == nil {
+		return nil, fmt.Errorf("%w: pgstore.OpenConnector: the connector is nil", guard.ErrInvalid)
+	}
+	return setUp(&Store{connector: true}, func() (*sql.DB, error) { return safesql.OpenConnector(c), nil }, opts)
+}
+
+func setUp(s *Store, open func() (*sql.DB, error), opts []Option) (*Store, error) {
+	s.waiters.byOwner = map[string]*waiter{}
 	for _, opt := range opts {
 		opt(s)
 	}
@@ -49,7 +73,7 @@ func Open(driver, url string, opts ...Option) (*Store, error) {
 		return nil, fmt.Errorf("%w: pgstore.InSchema: %q is not a lower-case SQL identifier", guard.ErrInvalid, s.schema)
 	}
 	var err error
-	if s.pool, err = newPool(driver, withoutPoolParameters(url)); err != nil {
+	if s.pool, err = newPool(open); err != nil {
 		return nil, fmt.Errorf("%w: pgstore.Open: %w", guard.ErrInvalid, err)
 	}
 	const (
@@ -74,6 +98,17 @@ func Open(driver, url string, opts ...Option) (*Store, error) {
 // verbs are the functions for one kind of lock. Those for exclusive locks exist in the schema of
 // every release, so they work before the migration.
 type verbs struct{ acquire, renew, release *verb }
+
+// acquired notes that acquire has worked. The others come with the same migration and need no further
+// right, so they count as having worked before their first use.
+func (v verbs) acquired() {
+	v.acquire.access.Accepted()
+	for _, later := range []*verb{v.renew, v.release} {
+		if !later.access.Worked() {
+			later.access.Accepted()
+		}
+	}
+}
 
 func (s *Store) verbsFor(r guard.Request) verbs {
 	if r.Places > 0 {
@@ -116,6 +151,7 @@ func (s *Store) Acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 	if err != nil {
 		return guard.Lease{}, err
 	}
+	s.verbsFor(r).acquired()
 	clock := guard.Clock{Time: time.UnixMicro(at), Mark: mark}
 	switch said {
 	case "granted":
@@ -158,6 +194,7 @@ func (s *Store) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
 	if err != nil {
 		return guard.Lease{}, err
 	}
+	s.verbsFor(l.Request).renew.access.Accepted()
 	if said != "renewed" {
 		return guard.Lease{}, refusal(said, l)
 	}
@@ -187,6 +224,7 @@ func (s *Store) Release(ctx context.Context, l guard.Lease) error {
 	if err != nil {
 		return storekit.ForRelease(err)
 	}
+	s.verbsFor(l.Request).release.access.Accepted()
 	s.late.Delete(l.Owner)
 	s.waiters.drop(l.Owner)
 	if said == "released" || abandon {

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
@@ -35,9 +34,9 @@ type pool struct {
 	tried time.Time // when others were last tried
 }
 
-func newPool(driver, url string) (*pool, error) {
+func newPool(open func() (*sql.DB, error)) (*pool, error) {
 	p := &pool{connect: func() (*sql.DB, error) {
-		db, err := safesql.Open(driver, url)
+		db, err := open()
 		if err != nil {
 			return nil, err
 		}

@@ -40,6 +40,7 @@ func (s *Store) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.V
 	if said != "saved" {
 		return guard.Version{}, refusal(said, l)
 	}
+	s.save.access.Accepted() // A refusal needs no right on holdfast_saved.
 	return stored, nil
 }
 

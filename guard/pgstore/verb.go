@@ -28,6 +28,9 @@ type verb struct {
 	query  string // takes a JSON array of argument lists, and returns a row for each
 	urgent bool   // Its calls do not wait for a statement whose callers have all left.
 
+	// The caller of do notes a success, since only the answer shows how far the function has got.
+	access storekit.Access
+
 	mu     sync.Mutex
 	queue  list.List // of *call
 	flying int
@@ -92,7 +95,7 @@ func (v *verb) submit(ctx context.Context, c *call) (sent bool, err error) {
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
-	err = v.store.explain(ctx, err)
+	err = v.store.explain(ctx, &v.access, err)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	c.over = true
