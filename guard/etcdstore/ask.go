@@ -34,8 +34,9 @@ func (a answer) token(revision int64) fence.Token {
 
 // ask makes the changes if all of when is true, and looks then. It is one transaction.
 func (s *Store) ask(ctx context.Context, when []clientv3.Cmp, look clientv3.Op, changes ...clientv3.Op) (answer, error) {
+	right := s.rightFor(look, len(changes) > 0)
 	if ctx.Err() != nil {
-		return answer{}, explain(ctx, ctx.Err())
+		return answer{}, s.explain(ctx, right, ctx.Err())
 	}
 	always := []clientv3.Op{look, clientv3.OpGet(epochKey)}
 	send := func(ctx context.Context) (_ *clientv3.TxnResponse, err error) {
@@ -53,14 +54,15 @@ func (s *Store) ask(ctx context.Context, when []clientv3.Cmp, look clientv3.Op, 
 		res, err = send(ctx)
 	}
 	if err != nil {
-		return answer{}, explain(ctx, err)
+		return answer{}, s.explain(ctx, right, err)
 	}
+	s.accepted(right)
 	found := res.Responses[len(res.Responses)-2:]
 	a := answer{RangeResponse: found[0].GetResponseRange(), done: res.Succeeded, revision: res.Header.GetRevision(), term: res.Header.GetRaftTerm()}
 	epoch := found[1].GetResponseRange().GetKvs()
 	if len(epoch) == 0 {
 		if epoch, err = s.begin(ctx, a.revision); err != nil {
-			return answer{}, explain(ctx, err)
+			return answer{}, s.explain(ctx, &s.locks.write, err)
 		}
 	}
 	if a.epoch, err = strconv.ParseInt(string(epoch[0].Value), 10, 64); err != nil {

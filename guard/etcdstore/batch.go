@@ -50,7 +50,7 @@ func batchable(look clientv3.Op, changes []clientv3.Op) bool {
 // rejected reports whether a whole request was refused before it changed anything.
 func rejected(err error) bool {
 	return errors.Is(err, rpctypes.ErrLeaseNotFound) || strings.Contains(err.Error(), "trying to send message larger") ||
-		slices.ContainsFunc(lasting, func(e error) bool { return errors.Is(err, e) })
+		errors.Is(err, rpctypes.ErrPermissionDenied) || badLogin(err) || tooLarge(err)
 }
 
 // commit runs txn, alone or in a batch. If ctx ends first, txn may still be carried out.

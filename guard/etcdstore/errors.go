@@ -1,14 +1,15 @@
 package etcdstore
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
@@ -50,13 +51,38 @@ func repeat[T any](ctx context.Context, s *Store, ask func(context.Context) (T, 
 	}
 }
 
-// lasting are the errors that stay the same until somebody acts.
-var lasting = []error{
-	rpctypes.ErrPermissionDenied, rpctypes.ErrAuthFailed, rpctypes.ErrUserEmpty,
-	rpctypes.ErrTooManyOps, rpctypes.ErrRequestTooLarge,
+// rights are those to one kind of keys. Each is tracked apart, so that one that works neither hides
+// one that is refused nor vouches for one that was never given.
+type rights struct{ read, write storekit.Access }
+
+func (s *Store) rightFor(look clientv3.Op, writes bool) *storekit.Access {
+	r := &s.locks
+	if bytes.HasPrefix(look.KeyBytes(), []byte(savedPrefix)) {
+		r = &s.values
+	}
+	if writes {
+		return &r.write
+	}
+	return &r.read
 }
 
-func explain(ctx context.Context, err error) error {
+// accepted notes that a transaction has succeeded. A request about a lease proves nothing: it needs no
+// right to a key, and its stream may have been opened with an earlier password.
+func (s *Store) accepted(right *storekit.Access) {
+	s.login.Accepted()
+	right.Accepted()
+}
+
+func badLogin(err error) bool {
+	return errors.Is(err, rpctypes.ErrAuthFailed) || errors.Is(err, rpctypes.ErrUserEmpty)
+}
+
+func tooLarge(err error) bool {
+	return errors.Is(err, rpctypes.ErrTooManyOps) || errors.Is(err, rpctypes.ErrRequestTooLarge)
+}
+
+// explain turns the error of a request that needs right into the store's error.
+func (s *Store) explain(ctx context.Context, right *storekit.Access, err error) error {
 	down, isDown := errors.AsType[*connectionError](err)
 	switch {
 	case err == nil:
@@ -66,8 +92,12 @@ func explain(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		err = context.Cause(ctx)
 	case strings.Contains(err.Error(), "unknown service etcdserverpb."):
-		return storekit.Permanent(fmt.Errorf("etcdstore: the server is not etcd: %w", err))
-	case isDown && down.permanent, slices.ContainsFunc(lasting, func(e error) bool { return errors.Is(err, e) }):
+		return s.login.Refused(fmt.Errorf("etcdstore: the server is not etcd: %w", err))
+	case badLogin(err):
+		return s.login.Refused(err)
+	case errors.Is(err, rpctypes.ErrPermissionDenied):
+		return right.Refused(err)
+	case isDown && down.permanent, tooLarge(err):
 		return storekit.Permanent(err)
 	}
 	return fmt.Errorf("%w: %w", guard.ErrUnavailable, err)

@@ -22,6 +22,9 @@ type Store struct {
 	watches  watches
 	mismatch mismatch
 
+	login         storekit.Access
+	locks, values rights
+
 	answerTime atomic.Int64 // see repeat
 	streak     streak
 

@@ -26,7 +26,7 @@ func (s *Store) expiryFor(ctx context.Context, old expiry, d time.Duration) (exp
 	ends := time.Now().Round(0).Add(time.Duration(seconds) * time.Second)
 	granted, err := s.grantLease(ctx, seconds)
 	if err != nil {
-		return expiry{}, explain(ctx, err)
+		return expiry{}, s.explain(ctx, &s.locks.write, err)
 	}
 	return expiry{granted.ID, ends}, nil
 }

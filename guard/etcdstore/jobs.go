@@ -72,7 +72,7 @@ func (s *Store) possibleJobs(ctx context.Context, keys []*mvccpb.KeyValue, end s
 		return s.client.Txn(ctx).Then(reads...).Commit()
 	})
 	if err != nil {
-		return nil, explain(ctx, err)
+		return nil, s.explain(ctx, &s.values.read, err)
 	}
 	for _, nested := range res.Responses {
 		for _, read := range nested.GetResponseTxn().GetResponses() {

@@ -46,7 +46,7 @@ func (s *Store) lease(ctx context.Context, seconds int64) (*lease, error) {
 	sent := time.Now()
 	granted, err := s.grantLease(ctx, seconds)
 	if err != nil {
-		return nil, explain(ctx, err)
+		return nil, s.explain(ctx, &s.locks.write, err)
 	}
 	return &lease{granted.ID, seconds, sent, granted.GetRaftTerm()}, nil
 }
@@ -82,7 +82,7 @@ func (s *Store) renew(ctx context.Context, l *lease) error {
 		return s.keepAlive(ctx, l.id)
 	})
 	if err != nil {
-		return explain(ctx, err)
+		return s.explain(ctx, &s.locks.write, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,5 +106,5 @@ func (s *Store) revoke(ctx context.Context, l *lease) error {
 	if errors.Is(err, rpctypes.ErrLeaseNotFound) {
 		return nil
 	}
-	return explain(ctx, err)
+	return s.explain(ctx, &s.locks.write, err)
 }

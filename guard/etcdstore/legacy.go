@@ -19,7 +19,7 @@ func (s *Store) completeLegacy(ctx context.Context, now view, held *guard.State,
 		// bound of the age, by which a job with a shorter period can end the cool-down.
 		l, err := s.client.TimeToLive(ctx, now.rest.leaseID)
 		if err != nil {
-			return explain(ctx, err)
+			return s.explain(ctx, &s.locks.read, err)
 		}
 		held.Age = max(1, time.Duration(l.GrantedTTL-1)*time.Second-held.RetryIn)
 	case len(now.line) > 0 && !queued:
@@ -27,7 +27,7 @@ func (s *Store) completeLegacy(ctx context.Context, now view, held *guard.State,
 		// a lower bound of the age.
 		l, err := s.client.TimeToLive(ctx, now.line[0].leaseID)
 		if err != nil {
-			return explain(ctx, err)
+			return s.explain(ctx, &s.locks.read, err)
 		}
 		held.RetryIn = min(held.RetryIn, time.Duration(max(l.TTL, 1))*time.Second)
 		held.Age = max(1, now.line[0].TTL-held.RetryIn)

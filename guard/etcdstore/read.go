@@ -31,7 +31,7 @@ func (s *Store) read(ctx context.Context, name string, shared bool) (view, error
 	case r.turn <- struct{}{}:
 		defer func() { <-r.turn }()
 	case <-ctx.Done():
-		return view{}, explain(ctx, ctx.Err())
+		return view{}, s.explain(ctx, &s.locks.read, ctx.Err())
 	}
 	if r.number <= tooOld {
 		number := r.started.Add(1)
@@ -88,8 +88,11 @@ func (s *Store) remove(ctx context.Context, p *place, changes []clientv3.Op) (vi
 	changes = append(changes, clientv3.OpDelete(p.key))
 	if plain && ctx.Err() == nil { // It deletes the rest key, so after a success there is nothing to see.
 		res, err := s.deletions.commit(ctx, s.client, under(p.name), clientv3.OpTxn(p.exists(), changes, nil))
+		if err == nil {
+			s.accepted(&s.locks.write)
+		}
 		if err != nil || res.Succeeded {
-			return view{}, err == nil, explain(ctx, err)
+			return view{}, err == nil, s.explain(ctx, &s.locks.write, err)
 		}
 		now, err := s.read(ctx, p.name, false)
 		return now, false, err

@@ -2,6 +2,7 @@ package etcdstore_test
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/etcdstore"
 	"github.com/holdfast-go/holdfast/guard/etcdstore/internal/etcdtest"
+	"github.com/holdfast-go/holdfast/internal/testenv/clienttest"
 )
 
 // withUsers starts a node with three users: root, app, which has the rights that the documentation names, and
@@ -58,6 +60,27 @@ func TestAReleaseOutlivesAMissingRight(t *testing.T) {
 	defer cancel()
 	require.NoError(t, guard.Do(ctx, other.Name("x"), func(context.Context) error { return nil }))
 	require.NoError(t, g.Close(t.Context()))
+}
+
+func TestLeadAndJobsOutlastAPassingRefusal(t *testing.T) {
+	t.Parallel()
+	_, as := withUsers(t, "--bcrypt-cost=4")
+	admin, ctx := as("root"), t.Context()
+	must := func(_ any, err error) { require.NoError(t, err) }
+	t.Run("password", func(t *testing.T) {
+		clienttest.Refusal{
+			Begin: func() { must(admin.UserChangePassword(ctx, "app", "other")) },
+			End:   func() { must(admin.UserChangePassword(ctx, "app", "secret")) },
+			Error: "authentication failed",
+		}.IsOutlasted(t, etcdstore.New(as("app")))
+	})
+	t.Run("role", func(t *testing.T) {
+		clienttest.Refusal{
+			Begin: sync.OnceFunc(func() { must(admin.UserRevokeRole(ctx, "app", "app")) }),
+			End:   func() { must(admin.UserGrantRole(ctx, "app", "app")) },
+			Error: "permission denied",
+		}.IsOutlasted(t, etcdstore.New(as("app")))
+	})
 }
 
 func TestRightsOnThePrefixAreEnough(t *testing.T) {
