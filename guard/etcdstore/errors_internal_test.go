@@ -64,9 +64,9 @@ func TestARefusalIsFinalAtOnceOrAfterTwoMinutes(t *testing.T) {
 			for range 2 {
 				ask(key, false, nil)
 				assert.False(t, ask(key, false, refusal), "%v", refusal)
-				time.Sleep(2*time.Minute - 1)
+				time.Sleep(2*time.Minute - time.Nanosecond)
 				assert.False(t, ask(key, false, refusal), "%v", refusal)
-				time.Sleep(1)
+				time.Sleep(time.Nanosecond)
 				assert.True(t, ask(key, false, refusal), "%v", refusal)
 			}
 		})

@@ -153,7 +153,7 @@ func (p *process) hold(ctx context.Context, h *history, holder int, saves *sync.
 	if err != nil {
 		return
 	}
-	defer p.Release(ctx, l) //nolint:errcheck // The next holder may then be refused.
+	defer p.Release(ctx, l)
 	for range p.random.IntN(6) {
 		brief, cancel := context.WithTimeout(ctx, time.Duration(5+p.random.IntN(150))*time.Millisecond)
 		err := h.read(holder, func() (guard.Saved, error) { return p.Load(brief, l) })
