@@ -19,8 +19,8 @@ golangci=github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 commit_busy="format tidy lint workflow api simulations"
 commit_waiting="$(race_directories | sed 's/^/race:/') installs"
 commit_alone=timing
-release_busy="vet model"
-release_waiting="mutate newest servers"
+release_busy="vet model billing_virtual"
+release_waiting="mutate billing_real newest servers"
 release_alone="clientgo lottery"
 
 format() {
@@ -62,6 +62,10 @@ timing() { each_module timing_here; }
 simulations() { cd internal/lab && test_some './model/jobyear ./model/restart' -timeout 10m; }
 
 model() { cd internal/lab && test_some ./model/... -timeout 10m; }
+
+# make check plays a few seeds, and a minute on each server.
+billing_virtual() { cd internal/lab && test_some './billing -seeds 500' -run Virtual -timeout 40m; }
+billing_real() { cd internal/lab && test_some './billing -length 10m' -run Real -timeout 20m; }
 
 mutate() { go run -C internal/lab ./mutate/run; }
 
