@@ -18,8 +18,8 @@ var leading = &plan{ownLease: true, ownLabel: true, endless: true}
 // error, a server that is away for a moment can leave the fleet without a leader: go on in fn, or
 // call Lead again. When ctx ends it
 // returns, too: what fn returned if this process was the leader, else ctx's cause. It returns
-// at once an error that does not go away by waiting, such as [ErrClosed] or a password that the
-// store refuses.
+// an error that does not go away by waiting, such as [ErrClosed], or a password that has never worked
+// or that the store has refused for two minutes.
 //
 // [Guard.Shutdown] cancels fn's context with the cause ErrClosed, and Lead then returns that, joined
 // with fn's error. A process that ends without Shutdown should call [Guard.Close] after Lead.

@@ -19,8 +19,9 @@ import (
 //
 // Run returns ctx's cause once ctx has ended and fn has returned, and guard.ErrClosed once the Guard
 // is closed or shutting down and fn has returned. Before that it returns only an error that waiting
-// cannot cure: a bad argument, a refused password or a store without saved values. Everything else
-// goes to [Status] and to observers. Without a [guard.Log] among them it is logged to slog.Default.
+// cannot cure: a bad argument, a store without saved values, or a password that has never worked or
+// has been refused for two minutes. Everything else goes to [Status] and to observers. Without a
+// [guard.Log] among them it is logged to slog.Default.
 func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) (err error) {
 	defer func() { guard.ReportEnd(ctx, n, err) }()
 	r, err := newScheduled(ctx, n, s, fn, opts)
