@@ -25,7 +25,8 @@ const (
 	JobDied      JobKind = "dead"      // It was interrupted, see Classify, or its process died; Err is set.
 	JobMissed    JobKind = "missed"    // Due times were left out, or may have been if Err is set; Missed is set, and Due is the last one.
 
-	// JobAbandoned follows the JobDied of a due time that will not be attempted again; Err is set.
+	// JobAbandoned follows the JobDied of a due time that the schedule will not attempt again; Err is set.
+	// The attempts of job.Repeat and job.RunNow do not count, since their caller gets the error.
 	JobAbandoned JobKind = "abandoned"
 
 	JobChecked JobKind = "checked" // The record was read or written; Next and LastSuccess are set.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,7 +20,6 @@ import (
 type amendment struct {
 	token  fence.Token
 	record record
-	closed []runs.Run // to report once it is saved
 }
 
 func (a *amendment) fits(stored record) bool {
@@ -35,15 +35,21 @@ func (r *replica) hold(ctx context.Context, decide func(record, time.Time) (deci
 	}
 	rec, err := r.load(ctx)
 	if a := r.unsaved; err == nil && a.fits(rec) {
-		rec, err = a.record, r.commit(ctx, a.record, a.closed)
+		rec, err = a.record, r.commit(ctx, a.record, r.unconfirmed)
 	}
 	if err != nil {
 		return result{err: err}
 	}
-	r.unsaved, r.unconfirmed = nil, nil // Under a new lease no earlier save can still arrive.
+	unstored := r.unconfirmed // Under a new lease no earlier save can still arrive.
+	r.unsaved, r.unconfirmed = nil, nil
 	d, err := decide(rec, r.clock.now())
 	if err != nil {
 		return result{err: err}
+	}
+	for _, run := range unstored {
+		if slices.Contains(d.record.Runs, run) && !slices.Contains(d.closed, run) { // It is written back after a lost record.
+			d.closed = append(d.closed, run)
+		}
 	}
 	d.closed = withGivenUp(d.closed, rec.Job.Open, d.record)
 	if !d.run.Due.IsZero() {
@@ -73,7 +79,7 @@ func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.T
 			defer cancel()
 		}
 		if r.persist(ctx, d.record, d.closed) != nil {
-			r.unsaved = &amendment{run.Token, d.record, d.closed}
+			r.unsaved = &amendment{run.Token, d.record}
 		}
 		return result{err: err}
 	}
@@ -84,7 +90,7 @@ func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.T
 	ended := r.ended(begun, d.run, o, r.clock.now())
 	news := withGivenUp(ended.Runs[:1], runs.Open{}, ended)
 	if unsaved := r.persist(ctx, ended, nil); unsaved != nil {
-		r.unsaved, r.unconfirmed = &amendment{run.Token, ended, news}, news
+		r.unsaved, r.unconfirmed = &amendment{run.Token, ended}, news
 		r.remember(ended) // If the store has lost the record, this replica alone knows the outcome.
 		unsaved = fmt.Errorf("job: the outcome of %q is not recorded: %w", r.name, unsaved)
 		if o.err != nil && !overran(ctx) { // No other replica can report this error and its stack.

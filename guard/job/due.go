@@ -150,7 +150,7 @@ func (r *replica) amend(ctx context.Context) (saved bool) {
 	// Whatever fails here, the caller reports the error of the first try.
 	_ = guard.Do(ctx, r.name.With(guard.Wait(wait)), func(ctx context.Context) error {
 		rec, err := r.load(ctx)
-		saved = err == nil && a.fits(rec) && r.commit(ctx, a.record, a.closed) == nil
+		saved = err == nil && a.fits(rec) && r.commit(ctx, a.record, r.unconfirmed) == nil
 		return nil
 	})
 	return saved

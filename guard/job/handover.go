@@ -38,15 +38,27 @@ func (p policy) join(d *decision) (inherited []runs.Cursor) {
 		}
 		return inherited
 	}
-	after, moved := p.start(d.record), d.record.ofOncePer() && d.record.Last().State == runs.Succeeded
-	first := p.calendar.next(after)
-	own := runs.Cursor{ID: id, Text: p.calendar.text, After: after, Next: first, Polled: p.window > 0}
+	own, moved := p.newCursor(d.record), d.record.ofOncePer() && d.record.Last().State == runs.Succeeded
+	after, first := own.After, own.Next
 	job.Cursors, d.changed = slices.Insert(job.Cursors, 0, own), true
 	// OncePer allows a tenth of a period for schedules and clocks that are not exact.
 	if moved && reached(first, d.now) && first.Sub(after) < min(p.calendar.gap(first)/10, d.record.Last().CoolDown) {
 		p.settle(d, step{id: id, calendar: p.calendar, after: after, until: first, newest: runs.Replaced, older: runs.Replaced})
 	}
 	return inherited
+}
+
+// announce adds this replica's schedule behind the others, and leaves the rest of join for later. Its
+// due times then count even if all replicas are replaced before that.
+func (p policy) announce(d *decision) {
+	if job := d.record.Job; d.record.cursor(p.calendar.id) == nil {
+		job.Cursors, d.changed = append(job.Cursors, p.newCursor(d.record)), true
+	}
+}
+
+func (p policy) newCursor(r record) runs.Cursor {
+	after := p.start(r)
+	return runs.Cursor{ID: p.calendar.id, Text: p.calendar.text, After: after, Next: p.calendar.next(after), Polled: p.window > 0}
 }
 
 // start returns the time after which the due times of a schedule count that the record lacks.

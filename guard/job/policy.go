@@ -58,6 +58,7 @@ func (p policy) decide(r record, now time.Time) decision {
 	// The replica that chose the pause may have had another schedule, with a later next due time.
 	if active && (!job.Open.Due.IsZero() && job.Open.At.IsZero() || job.Open.Repeat && reached(earliest(job.Open.At, p.calendar.next(job.Open.Due)), now)) {
 		d.run = job.Open // An interrupted run comes before newer ones.
+		p.announce(&d)
 		return d
 	}
 	inherited := p.join(&d)
@@ -102,6 +103,8 @@ func (p policy) serve(d *decision, stored record, inherited []runs.Cursor) {
 	s := step{id: own.ID, calendar: p.calendar, after: own.After, until: d.now, older: runs.Missed}
 	if p.lost(stored) && !p.known.after.IsZero() {
 		s.after = p.known.after
+	} else if !p.joined { // A replica that started later may have been the first to record the schedule.
+		s.after = earliest(s.after, p.from)
 	}
 	if p.superseded(d, s, inherited) {
 		s.newest = runs.Missed

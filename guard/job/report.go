@@ -33,7 +33,7 @@ func withGivenUp(news []runs.Run, before runs.Open, after record) []runs.Run {
 // followed or will follow.
 func (r record) gaveUp(run runs.Run) bool {
 	interrupted := run.State == runs.Dead || run.State == runs.Unknown && run.Missed == 0
-	return interrupted && !run.Manual && !r.Job.Open.Due.Equal(run.Due) &&
+	return interrupted && !run.Manual && !run.Due.IsZero() && !r.Job.Open.Due.Equal(run.Due) &&
 		!slices.ContainsFunc(r.Runs, func(later runs.Run) bool {
 			return later.Due.Equal(run.Due) && later.Attempt > run.Attempt && (!later.Manual || later.State == runs.Succeeded)
 		})
@@ -58,10 +58,11 @@ func (r *replica) committed(ctx context.Context, rec record, news []runs.Run) {
 }
 
 // confirm reports the news of a failed save that stored turns out to have. No other replica does,
-// since to them it is old. An entry is recognized by the time at which this replica made it.
+// since to them it is old. An entry is recognized by the time at which this replica made it. Bad news
+// is also reported if the history no longer reaches back to it, since twice is better than never.
 func (r *replica) confirm(ctx context.Context, stored record) {
 	r.unconfirmed = slices.DeleteFunc(slices.Clone(r.unconfirmed), func(run runs.Run) bool {
-		found := slices.ContainsFunc(stored.Runs, func(s runs.Run) bool {
+		found := run.State != runs.Succeeded && !run.Due.After(stored.Job.Horizon) || slices.ContainsFunc(stored.Runs, func(s runs.Run) bool {
 			return s.Due.Equal(run.Due) && s.Ended.Equal(run.Ended) && (s.State == run.State || run.State == givenUp && stored.gaveUp(s))
 		})
 		if found {

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
+	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -106,5 +108,69 @@ func TestAPausedRepeatComesBeforeADueTimeOfAnotherSchedule(t *testing.T) {
 		f.run(job.Every(20*time.Second), succeed)
 		f.at("1h0m25s")
 		assert.Equal(t, []string{"01:00 dead 1", "01:00 succeeded 2", "01:00 succeeded 1"}, f.history())
+	})
+}
+
+func TestALostAnswerIsReportedAfterTheEntryHasLeftTheHistory(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		m, often := f.member(), job.Every(10*time.Second)
+		f.runOn(m, often, func(ctx context.Context, due time.Time) error {
+			if due.Sub(f.start) == 10*time.Second {
+				m.cutAtSave.Store(true)
+				return interrupted(ctx, due)
+			}
+			return nil
+		}, job.AtMostOnce())
+		f.at("11s")
+		f.run(often, succeed, job.AtMostOnce())
+		f.at("5m")
+		m.cut.Store(false)
+		f.at("15m")
+		assert.Len(t, f.reported(guard.JobAbandoned), 1)
+	})
+}
+
+func TestADeadRunOfOncePerIsNoAbandonedDueTime(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.at("1h")
+		_, err := guard.OncePer(t.Context(), f.member().name, 30*time.Minute, func(context.Context) error { return guard.ErrUnavailable })
+		require.Error(t, err)
+		f.run(hourly, succeed)
+		f.at("3h30m")
+		assert.Empty(t, f.reported(guard.JobAbandoned))
+	})
+}
+
+// restartable is a store without persistence.
+type restartable struct{ *memstore.Store }
+
+func TestARunThatALostRecordInterruptsIsReported(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		store := &restartable{memstore.New()}
+		f.store = store
+		f.run(hourly, takes(10*time.Minute), job.AtMostOnce())
+		f.at("1h5m1s")
+		store.Store = memstore.New()
+		f.at("2h30m")
+		require.Equal(t, []string{"01:00 dead 1", "02:00 succeeded 1"}, f.history())
+		assert.Empty(t, f.attempts(guard.JobMissed))
+		assert.Equal(t, []string{"01:00 1"}, f.attempts(guard.JobDied))
+		assert.Equal(t, []string{"01:00 1"}, f.attempts(guard.JobAbandoned))
+	})
+}
+
+// The start of a run carries the news of missed due times, and is taken back when its answer is lost.
+func TestNewsInAStartThatIsTakenBackIsReportedOnce(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		m := f.run(hourly, succeed)
+		m.cut.Store(true)
+		f.at("3h30m")
+		m.cutAtSave.Store(true)
+		m.cut.Store(false)
+		f.at("3h35m")
+		m.cut.Store(false)
+		f.at("3h50m")
+		assert.Equal(t, []string{"02:00 missed 2", "03:00 succeeded 1"}, f.history())
+		assert.Equal(t, []string{"02:00 2"}, f.attempts(guard.JobMissed))
 	})
 }
