@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
+	"github.com/holdfast-go/holdfast/retry"
 )
 
 func main() {
@@ -63,12 +64,24 @@ func follow(ctx context.Context, name guard.Name) {
 // lead works until SIGTERM, or until the leadership is lost. The next leader repeats a step whose
 // position was not saved, so steps must be safe to repeat.
 func lead(ctx context.Context, name guard.Name) error {
+	defer fmt.Println(os.Getpid(), "ends") // The next pod leads once this function has returned.
+	for {
+		err := resume(ctx, name)
+		if ctx.Err() != nil || retry.IsPermanent(err) {
+			return err
+		}
+		log.Print(err) // To return a passing error would end Lead.
+		time.Sleep(time.Second)
+	}
+}
+
+// resume works from the saved position on, until the first error.
+func resume(ctx context.Context, name guard.Name) error {
 	position, _, err := guard.Load[int64](ctx, name)
 	if err != nil {
 		return err
 	}
 	fmt.Println(os.Getpid(), "leads from", position)
-	defer fmt.Println(os.Getpid(), "ends") // The next pod leads once this function has returned.
 	for {
 		if position, err = reconcile(ctx, position); err != nil {
 			return err
