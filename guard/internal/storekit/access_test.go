@@ -31,7 +31,7 @@ func TestRefusalIsAnOutageForTwoMinutesOnceTheStoreHasWorked(t *testing.T) {
 			require.False(t, final(), "the first refusal")
 			time.Sleep(2*time.Minute - 1)
 			require.False(t, final(), "just before the grace ends")
-			time.Sleep(1)
+			time.Sleep(time.Nanosecond)
 			require.True(t, final(), "after two minutes")
 			require.ErrorContains(t, access.Refused(wrongPassword), "refused for two minutes")
 		}

@@ -3,6 +3,7 @@ package billing_test
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -52,7 +53,9 @@ func (ev *evidence) judge(exported int) findings {
 			f.add("lost update: %+v follows the balance %d", e, balances[e.Account])
 		}
 		balances[e.Account] = e.Balance
-		e.Balance, e.By = 0, ""
+		if e.Balance, e.By = 0, ""; !ev.isOwed(e) {
+			f.add("nobody has asked for %+v", e)
+		}
 		if booked[e]++; booked[e] == 2 {
 			f.add("booked twice: %+v", e)
 		} else if e.Kind == invoice {
@@ -74,11 +77,23 @@ func (ev *evidence) judge(exported int) findings {
 		}
 		last = b
 	}
-	if last.To < exported {
-		f.add("%d of %d entries are exported", last.To, exported)
+	if last.From < exported {
+		f.add("the saved position is %d of %d entries", last.From, exported)
 	}
 	ev.judgeDueTimes(&f, invoiced)
 	return f
+}
+
+// isOwed reports whether a client has sent e, or e is the invoice of an account for a due time.
+func (ev *evidence) isOwed(e entry) bool {
+	if e.Kind != invoice {
+		_, sent := ev.answers[e]
+		return sent
+	}
+	account, err := strconv.Atoi(e.Account)
+	due, _ := time.Parse(time.RFC3339Nano, e.Ref)
+	return err == nil && 0 <= account && account < accounts &&
+		slices.ContainsFunc(ev.inUse, func(s schedule) bool { return job.Every(s.every).Next(due.Add(-1)).Equal(due) })
 }
 
 // judgeDueTimes demands that each due time is billed completely, or that both the history and an

@@ -76,6 +76,8 @@ func (p *play) monitor(ctx context.Context, of *process) {
 				for _, a := range info.Runs {
 					if a.State != job.Running && !a.Ended.IsZero() && !slices.Contains(ev.history, a) {
 						ev.history = append(ev.history, a)
+						p.events = append(p.events, fmt.Sprintf("%s   the history has %s %s, attempt %d by %q, missed %d %s",
+							clock(a.Ended), clock(a.Due), a.State, a.Number, a.Holder, a.Missed, a.Error))
 					}
 				}
 			})

@@ -68,9 +68,11 @@ func (p *play) note(change func(*evidence)) {
 
 func (p *play) logf(format string, args ...any) {
 	p.note(func(*evidence) {
-		p.events = append(p.events, time.Now().UTC().Format("15:04:05.000 ")+fmt.Sprintf(format, args...))
+		p.events = append(p.events, clock(time.Now())+" "+fmt.Sprintf(format, args...))
 	})
 }
+
+func clock(t time.Time) string { return t.UTC().Format("15:04:05.000") }
 
 // run has events happen for the given time, and returns what the judge finds afterwards.
 func (p *play) run(seed uint64, length time.Duration) findings {
@@ -139,9 +141,15 @@ func (p *play) leaveAlone(i int) findings {
 	before, exported := p.ledger.books()
 	return p.await(func() (f findings) {
 		entries, exports := p.ledger.books()
-		for _, k := range []kind{payment, credit, refund, invoice} {
-			if !slices.ContainsFunc(entries[len(before):], func(e entry) bool { return e.Kind == k && e.By == alone.Name }) {
-				f.add("stopped working: %s books no %s", alone.Name, k)
+		booked := map[kind]map[string]bool{payment: {}, credit: {}, refund: {}, invoice: {}}
+		for _, e := range entries[len(before):] {
+			if e.By == alone.Name {
+				booked[e.Kind][e.Account] = true
+			}
+		}
+		for k, of := range booked {
+			if len(of) == 0 || k == invoice && len(of) < accounts {
+				f.add("stopped working: %s books a %s for %d accounts", alone.Name, k, len(of))
 			}
 		}
 		if !slices.ContainsFunc(exports[len(exported):], func(b batch) bool { return b.By == alone.Name }) {

@@ -90,10 +90,10 @@ func runReplica(t *testing.T, env string) {
 	require.NoError(t, err)
 	replica, err := newService(stopping, s.Config, store, &http.Client{Transport: &http.Transport{}})
 	if err != nil {
-		json.NewEncoder(os.Stdout).Encode(readiness{Error: err.Error()})
+		require.NoError(t, json.NewEncoder(os.Stdout).Encode(readiness{Error: err.Error()}))
 		return
 	}
-	json.NewEncoder(os.Stdout).Encode(readiness{Web: web.Addr().String(), RPC: rpc.Addr().String()})
+	require.NoError(t, json.NewEncoder(os.Stdout).Encode(readiness{Web: web.Addr().String(), RPC: rpc.Addr().String()}))
 	fmt.Println(replica.run(stopping, web, rpc))
 }
 
@@ -104,7 +104,10 @@ type host struct {
 }
 
 func (h *host) start(c config) (*process, error) {
-	env, _ := json.Marshal(settings{c, h.access})
+	env, err := json.Marshal(settings{c, h.access})
+	if err != nil {
+		return nil, err
+	}
 	child := proc.UseChild(h.t, proc.Command{
 		Args: []string{"-test.run=^TestOnRealServers$", fmt.Sprint("-logs=", *logs)}, Stderr: os.Stderr,
 		Env: []string{replicaEnv + "=" + string(env), "GORACE=halt_on_error=1 atexit_sleep_ms=0"},

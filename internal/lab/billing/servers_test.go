@@ -263,6 +263,7 @@ func (w mariaDB) failover() {
 	catchUp(old.value("SELECT @@gtid_binlog_pos"))
 	time.Sleep(time.Second) // The service runs with it for a while.
 	require.Equal(w.t, "ON", old.value("SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'rpl_semi_sync_master_status'"))
+	old.admin.Close()
 	old.server.Close()
 	w.address.Retarget(replica.Addr()) // For a moment the replicas find a server that is read-only.
 	w.exec("STOP REPLICA IO_THREAD")

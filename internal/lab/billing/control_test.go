@@ -1,0 +1,45 @@
+package billing_test
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard/job"
+)
+
+func TestTheJudgeFindsWrongBooks(t *testing.T) {
+	due := time.Date(2000, 1, 1, 1, 0, 0, 0, time.UTC)
+	for name, spoil := range map[string]func(*evidence){
+		"an invoice goes to the wrong account": func(ev *evidence) { ev.entries[0].Account = "99" },
+		"an invoice for no due time": func(ev *evidence) {
+			ev.entries = append(ev.entries, entry{Kind: invoice, Account: "0", Ref: dueRef(due.Add(time.Second)), Balance: 2})
+		},
+		"a payment that nobody has asked for": func(ev *evidence) {
+			ev.entries = append(ev.entries, entry{Kind: payment, Account: "0", Ref: "nobody", Balance: 2})
+		},
+		"the position is never saved": func(ev *evidence) {
+			ev.exports = []batch{{From: 0, To: 2}, {From: 0, To: 4}, {From: 0, To: 5}, {From: 0, To: 6}}
+		},
+		"a due time is skipped":                     func(ev *evidence) { ev.inUse[0].until = due.Add(61 * time.Minute) },
+		"a run that lacks an invoice has succeeded": func(ev *evidence) { ev.entries = ev.entries[1:] },
+		"an abandoned run raises no alert":          func(ev *evidence) { ev.entries, ev.history[0].State = ev.entries[1:], job.Dead },
+	} {
+		t.Run(name, func(t *testing.T) {
+			ev := &evidence{
+				history: []job.Attempt{{State: job.Succeeded, Due: due, Number: 1, Ended: due}},
+				exports: []batch{{From: 0, To: accounts}, {From: accounts, To: accounts}},
+				inUse:   []schedule{{period{due.Add(-time.Minute), due.Add(time.Minute)}, time.Hour}},
+			}
+			for i := range accounts {
+				ev.entries = append(ev.entries, entry{Kind: invoice, Account: strconv.Itoa(i), Ref: dueRef(due), Balance: 1})
+			}
+			require.Empty(t, ev.judge(accounts))
+			spoil(ev)
+			assert.NotEmpty(t, ev.judge(accounts))
+		})
+	}
+}
