@@ -63,8 +63,10 @@ func TestARefusalIsFinalAtOnceOrAfterTwoMinutes(t *testing.T) {
 			assert.True(t, ask(key, false, refusal), "%v", refusal)
 			for range 2 {
 				ask(key, false, nil)
-				assert.False(t, ask(key, false, refusal), "%v", refusal)
-				time.Sleep(2*time.Minute - time.Nanosecond)
+				for _, pause := range []time.Duration{40 * time.Second, 40 * time.Second, 40*time.Second - 1} {
+					assert.False(t, ask(key, false, refusal), "%v", refusal)
+					time.Sleep(pause)
+				}
 				assert.False(t, ask(key, false, refusal), "%v", refusal)
 				time.Sleep(time.Nanosecond)
 				assert.True(t, ask(key, false, refusal), "%v", refusal)
@@ -82,9 +84,11 @@ func TestEachRightIsJudgedAlone(t *testing.T) {
 		ask(lock, true, nil)
 		assert.True(t, ask(value, true, denied), "it has never saved")
 		assert.True(t, ask(lock, true, rpctypes.ErrGRPCRequestTooLarge))
-		assert.False(t, ask(lock, true, denied))
-		time.Sleep(2 * time.Minute)
-		ask(lock, false, nil)
+		for range 4 {
+			assert.False(t, ask(lock, true, denied))
+			time.Sleep(30 * time.Second)
+			ask(lock, false, nil)
+		}
 		assert.True(t, ask(lock, true, denied), "reads must not hide it")
 	})
 }

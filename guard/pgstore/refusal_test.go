@@ -168,8 +168,10 @@ func TestOnlyAnOperationThatHasWorkedWaitsForItsRightOrTable(t *testing.T) {
 			require.NoError(t, errors.Join(renew(), release(), save(), load()))
 			time.Sleep(time.Hour)
 			fake.refusal.Store(everything)
-			outage(renew, release, save, load)
-			time.Sleep(2 * time.Minute)
+			for range 4 {
+				outage(renew, release, save, load)
+				time.Sleep(30 * time.Second)
+			}
 			require.ErrorIs(t, save(), guard.ErrUnsupported)
 			require.ErrorIs(t, load(), guard.ErrUnsupported)
 		})

@@ -10,9 +10,9 @@ import (
 // outlasts the rotation of a password, and still lets a supervisor restart a process with an old one.
 const AccessGrace = 2 * time.Minute
 
-// forgetAfter without a refusal, the next one begins a new grace. A rare operation may not have had a
-// success between two rotations.
-const forgetAfter = 10 * time.Minute
+// forgetAfter without a refusal, the next one begins a new grace. An idle process, or a rare operation,
+// may have no success between two rotations. Lead and job.Run ask far more often while they are refused.
+const forgetAfter = time.Minute
 
 // refusals is a series without a success in between.
 type refusals struct{ first, last time.Time }

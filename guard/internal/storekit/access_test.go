@@ -28,17 +28,17 @@ func TestRefusalIsAnOutageForTwoMinutesOnceTheStoreHasWorked(t *testing.T) {
 		for range 2 { // Each success starts the grace anew.
 			access.Accepted()
 			time.Sleep(time.Hour)
-			require.False(t, final(), "the first refusal")
-			time.Sleep(2*time.Minute - 1)
-			require.False(t, final(), "just before the grace ends")
-			time.Sleep(time.Nanosecond)
+			for _, pause := range []time.Duration{time.Minute - 1, time.Minute - 1, 1, 1} {
+				require.False(t, final(), "within the grace")
+				time.Sleep(pause)
+			}
 			require.True(t, final(), "after two minutes")
 			require.ErrorContains(t, access.Refused(wrongPassword), "refused for two minutes")
 		}
 
-		time.Sleep(10*time.Minute - 1)
+		time.Sleep(time.Minute - 1)
 		require.True(t, final(), "the same series")
-		time.Sleep(10 * time.Minute)
+		time.Sleep(time.Minute)
 		require.False(t, final(), "the next rotation")
 	})
 }
