@@ -20,6 +20,7 @@ type evidence struct {
 	counters map[string]map[string]int // from the last scrape of each process
 	blind    []period                  // What a process began to record in these has not been scraped.
 	exits    []string                  // of processes that nobody had asked to stop
+	ready    map[string]schedule       // when each process was ready
 	inUse    []schedule
 }
 
@@ -115,6 +116,9 @@ func (ev *evidence) judgeDueTimes(f *findings, invoiced map[string]int) {
 		})
 	}
 	for i, s := range ev.inUse {
+		if i > 0 {
+			s.from = ev.recordedFrom(s, ev.inUse[i-1])
+		}
 		for due := job.Every(s.every).Next(s.from); due.Before(s.until); due = due.Add(s.every) {
 			if !shown(due) {
 				f.add("silently skipped: %s has %d of %d invoices, and no entry in the history", dueRef(due), invoiced[dueRef(due)], accounts)
@@ -131,6 +135,18 @@ func (ev *evidence) judgeDueTimes(f *findings, invoiced map[string]int) {
 		}
 	}
 	ev.judgeAlerts(f, unbilled)
+}
+
+// recordedFrom returns from when the store can know of s. Replicas may come and go while it accepts no
+// write, so that is the start of the first one with s that has begun a run.
+func (ev *evidence) recordedFrom(s, old schedule) time.Time {
+	first := s.until
+	for _, a := range ev.history {
+		if p := ev.ready[a.Holder]; p.every == s.every && p.from.After(old.until) && p.from.Before(first) {
+			first = p.from
+		}
+	}
+	return slices.MaxFunc([]time.Time{first, s.from}, time.Time.Compare)
 }
 
 // judgeAlerts compares counts, since metrics name no due time. It leaves out entries that a process

@@ -76,7 +76,7 @@ func clock(t time.Time) string { return t.UTC().Format("15:04:05.000") }
 
 // run has events happen for the given time, and returns what the judge finds afterwards.
 func (p *play) run(seed uint64, length time.Duration) findings {
-	p.evidence = evidence{answers: map[entry][]answer{}, counters: map[string]map[string]int{}}
+	p.evidence = evidence{answers: map[entry][]answer{}, counters: map[string]map[string]int{}, ready: map[string]schedule{}}
 	for i := range replicas {
 		p.turn[i] = make(chan struct{}, 1)
 		p.launch(i, p.ttl)
@@ -149,7 +149,7 @@ func (p *play) leaveAlone(i int) findings {
 		}
 		for k, of := range booked {
 			if len(of) == 0 || k == invoice && len(of) < accounts {
-				f.add("stopped working: %s books a %s for %d accounts", alone.Name, k, len(of))
+				f.add("stopped working: %s books %ss for %d accounts", alone.Name, k, len(of))
 			}
 		}
 		if !slices.ContainsFunc(exports[len(exported):], func(b batch) bool { return b.By == alone.Name }) {
@@ -182,6 +182,7 @@ func (p *play) launch(i int, every time.Duration) {
 	}
 	started.ended = make(chan struct{})
 	p.fleet[i].Store(started)
+	p.note(func(ev *evidence) { ev.ready[c.Name] = schedule{period{from: time.Now()}, every} })
 	p.logf("%s is ready", c.Name)
 	ctx, gone := context.WithCancel(context.Background())
 	p.watch.Go(func() { p.monitor(ctx, started) })
