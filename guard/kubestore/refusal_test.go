@@ -177,12 +177,12 @@ func TestRefusalOfOneLeaseBecomesFinalAlthoughOthersWork(t *testing.T) {
 			return strings.HasSuffix(r.URL.Path, "/b") && answer(w, http.StatusForbidden, "")
 		}
 		s := m.store()
-		for minutes := range 3 {
+		for halfMinutes := range 5 {
 			_, _, err := s.Inspect(m.Context(), "a")
 			require.NoError(m, err)
 			_, _, err = s.Inspect(m.Context(), "b")
-			assert.Equal(m, minutes == 2, permanent(err), err)
-			time.Sleep(time.Minute)
+			assert.Equal(m, halfMinutes == 4, permanent(err), err)
+			time.Sleep(30 * time.Second)
 		}
 	})
 }
@@ -196,11 +196,11 @@ func TestListOutlastsANamespaceThatIsCreatedAnew(t *testing.T) {
 			return !isCollection(r) && answer(w, http.StatusNotFound, `{"details": {"kind": "namespaces"}}`)
 		}
 		assert.True(m, permanent(m.store().List(m.Context(), nil)))
-		for _, final := range []bool{false, true} {
+		for halfMinutes := range 5 {
 			err := s.List(m.Context(), nil)
 			require.ErrorIs(m, err, guard.ErrUnavailable)
-			assert.Equal(m, final, permanent(err))
-			time.Sleep(2 * time.Minute)
+			assert.Equal(m, halfMinutes == 4, permanent(err))
+			time.Sleep(30 * time.Second)
 		}
 	})
 }

@@ -119,7 +119,11 @@ func TestAWrongSetupIsFinalAtOnceOrTwoMinutesAfterItHasWorked(t *testing.T) {
 				for range 2 { // A success starts the two minutes again.
 					require.NoError(t, try(false))
 					requireOutage(t, try(true))
-					time.Sleep(2*time.Minute - 1)
+					for range 3 { // A long pause would start them again too.
+						time.Sleep(30 * time.Second)
+						requireOutage(t, try(true))
+					}
+					time.Sleep(30*time.Second - 1)
 					requireOutage(t, try(true))
 					time.Sleep(time.Nanosecond)
 					requireFinal(try(true))
