@@ -40,6 +40,7 @@ type connections struct {
 	checking bool
 	checked  time.Time     // when the last check began
 	trip     time.Duration // of the last probe that was answered
+	quick    time.Time     // when a request last had its answer within suspectAfter
 }
 
 func newConnections(client *http.Client, server string) *connections {
@@ -97,8 +98,8 @@ func (c *connections) do(req *http.Request) (*http.Response, error) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e.suspicion != nil {
-		e.suspicion.Stop()
+	if e.suspicion != nil && e.suspicion.Stop() {
+		c.quick = time.Now()
 	}
 	e.ReadCloser, res.Body = res.Body, e
 	return res, nil
@@ -110,6 +111,9 @@ func (c *connections) suspect(sent time.Time) {
 	if c.checking || c.checked.After(sent) || c.life.Err() != nil {
 		c.mu.Unlock()
 		return
+	}
+	if c.quick.After(c.checked) { // The link is not slow, so the last probe may have measured a pause.
+		c.trip = 0
 	}
 	c.checking, c.checked = true, time.Now()
 	patience := max(minPatience, 2*c.trip)

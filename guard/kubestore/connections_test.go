@@ -192,6 +192,28 @@ func TestHolderOutlastsDeadConnections(t *testing.T) {
 	}
 }
 
+// The probe that had waited for the end of the pause used to set the patience of the next check.
+func TestHolderOutlastsADeadConnectionAfterAnEarlierPause(t *testing.T) {
+	for _, lag := range []time.Duration{0, 100 * time.Millisecond} { // The probe is answered before or after the renewal.
+		withNetwork(t, true, func(n *network) {
+			pause, resume := time.Now().Add(4*time.Second), time.Now().Add(12*time.Second)
+			n.delay = func(r *http.Request) time.Duration {
+				switch {
+				case time.Now().Before(pause) || !time.Now().Before(resume):
+					return time.Millisecond
+				case r.URL.Path == "/version":
+					return time.Until(resume) + lag
+				}
+				return time.Until(resume)
+			}
+			n.hold(15*time.Second, func() {
+				time.Sleep(time.Until(resume) + 2*time.Second)
+				n.kill()
+			})
+		})
+	}
+}
+
 func TestHolderOutlastsADeadConnectionWithFullBuffers(t *testing.T) {
 	withNetwork(t, true, func(n *network) {
 		n.blocks.Store(true)
