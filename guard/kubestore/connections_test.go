@@ -214,6 +214,18 @@ func TestHolderOutlastsADeadConnectionAfterAnEarlierPause(t *testing.T) {
 	}
 }
 
+// No probe gets a new connection, so the store has to wait for the limit of the request.
+func TestHolderWithALongerTTLOutlastsDeadConnectionsAtMaxConnsPerHost(t *testing.T) {
+	for _, limit := range []int{1, 2, 5} {
+		withNetwork(t, false, func(n *network) {
+			limited := n.transport(false)
+			limited.MaxConnsPerHost, n.client.Transport = limit, limited
+			n.fillPool()
+			n.hold(20*time.Second, n.kill)
+		})
+	}
+}
+
 func TestHolderOutlastsADeadConnectionWithFullBuffers(t *testing.T) {
 	withNetwork(t, true, func(n *network) {
 		n.blocks.Store(true)
