@@ -136,3 +136,63 @@ func TestAnAbandonedStatementKeepsItsConnectionUntilItsLimitOrClose(t *testing.T
 		assert.Zero(t, n.open.Load())
 	})
 }
+
+// impatient is a connection whose driver gives up on a query after a timeout, as with readTimeout.
+// The server goes on with the query until its lock wait of 4 s is over.
+type impatient struct {
+	connection
+	timeout time.Duration
+	waiting *atomic.Int32
+}
+
+func (impatient) Close() error { return nil }
+
+func (c impatient) QueryContext(context.Context, string, []driver.NamedValue) (driver.Rows, error) {
+	c.waiting.Add(1)
+	time.AfterFunc(4*time.Second, func() { c.waiting.Add(-1) })
+	time.Sleep(c.timeout)
+	return nil, errors.New("invalid connection")
+}
+
+// Each connection that the driver dropped used to be replaced at once, while its session went on.
+func TestABackupKeepsTo32SessionsWithAReadTimeout(t *testing.T) {
+	for _, timeout := range []time.Duration{20 * time.Millisecond, 500 * time.Millisecond, 1500 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			var waiting atomic.Int32
+			s := openConnector(t, connectFunc(func() (driver.Conn, error) { return impatient{timeout: timeout, waiting: &waiting}, nil }))
+			ctx, cancel := context.WithTimeout(t.Context(), 12*time.Second)
+			defer cancel()
+			for range 50 {
+				go func() {
+					for ctx.Err() == nil {
+						assert.Error(t, list(ctx, s))
+					}
+				}()
+			}
+			var most int32
+			for ; ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
+				synctest.Wait()
+				most = max(most, waiting.Load())
+			}
+			assert.EqualValues(t, 32, most, timeout)
+			time.Sleep(4 * time.Second) // The last queries have to end inside the bubble.
+		})
+	}
+}
+
+func TestBrokenConnectionsDelayOthersOnlyIfTheyFillThePool(t *testing.T) {
+	for broken, want := range map[int]time.Duration{31: 0, 32: 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			f := new(freeNames)
+			s := f.open(t)
+			f.fail("SELECT", errors.New("invalid connection"))
+			began := time.Now()
+			for range broken {
+				requireOutage(t, list(t.Context(), s))
+			}
+			f.fail("", nil)
+			require.NoError(t, acquire(t.Context(), s))
+			assert.Equal(t, want, time.Since(began))
+		})
+	}
+}
