@@ -47,6 +47,27 @@ func TestAnErrorOfTheConnectorIsAnOutage(t *testing.T) {
 	assert.Empty(t, s.Address())
 }
 
+// The certificate of a secret manager used to be taken for that of the database.
+func TestACertificateErrorOfTheConnectorIsAnOutage(t *testing.T) {
+	for _, text := range []string{
+		`Get "https://vault.invalid": tls: failed to verify certificate: x509: certificate signed by unknown authority`,
+		"remote error: tls: expired certificate",
+		"the secret manager does not support TLS",
+	} {
+		cause := errors.New(text)
+		err := list(t.Context(), openConnector(t, connectFunc(func() (driver.Conn, error) { return nil, cause })))
+		requireOutage(t, err)
+		require.ErrorIs(t, err, cause)
+	}
+}
+
+func TestARefusalThatAConnectorPassesOnIsFinal(t *testing.T) {
+	for _, text := range []string{"Error 1045: Access denied", "TLS requested but server does not support TLS"} {
+		s := openConnector(t, connectFunc(func() (driver.Conn, error) { return nil, errors.New(text) }))
+		assert.True(t, retry.IsPermanent(list(t.Context(), s)), text)
+	}
+}
+
 func TestAPanicOfTheConnectorFailsItsCall(t *testing.T) {
 	s := openConnector(t, connectFunc(func() (driver.Conn, error) { panic("a bug") }))
 	assert.True(t, storekit.IsPanic(list(t.Context(), s)))

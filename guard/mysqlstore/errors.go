@@ -21,6 +21,7 @@ var (
 	full       = regexp.MustCompile(`^Error (1040|1203|1226)\b`)                                                                  // too many connections
 	mistyped   = regexp.MustCompile(`^Error (1064|1115|1229|1232|1238|1253|1273|1298)\b|^unknown collation|^this user requires `) // a parameter of the DSN
 	untrusted  = regexp.MustCompile(`x509: |does not support TLS|remote error: tls: .*certificate`)
+	noTLS      = regexp.MustCompile(`^TLS requested but server does not support TLS$`)
 	hungUp     = regexp.MustCompile(`^(invalid|bad) connection$|^write tcp .*(broken pipe|connection reset by peer)$`)
 )
 
@@ -50,7 +51,7 @@ func (p *pool) classify(verb string, err error) error {
 		return unprepared(p.rights[verb], err)
 	case matches(refused, err), matches(mistyped, err):
 		return p.refusal(err) // The other connections stay, since they may be the only ones that work.
-	case !p.access.Worked() && (matches(untrusted, err) || errors.Is(err, errCertificate)):
+	case !p.access.Worked() && !errors.As(err, new(connectorError)) && (matches(untrusted, err) || errors.Is(err, errCertificate)):
 		return p.refusal(err)
 	case matches(blocked, err):
 		return fmt.Errorf("a backup or a transaction has locked the table holdfast or a row of it: %w", err)

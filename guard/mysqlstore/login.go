@@ -12,12 +12,21 @@ import (
 
 var errCertificate = errors.New("the server is up but closes each login, as it does when it rejects the TLS client certificate")
 
+// connectorError is a TLS error of the user's connector. The driver adds no text of its own to those of
+// crypto/tls, so it may be about another service, whose certificate says nothing about the database.
+type connectorError struct{ error }
+
+func (e connectorError) Unwrap() error { return e.error }
+
 // connect takes a connection from the pool, and explains a first login that the server has closed.
 //
 // With TLS 1.3 a server rejects a client certificate after the handshake, and the driver then only logs
 // the alert. Its error is the same as for a proxy without backends. Such a proxy sends no greeting.
 func (p *pool) connect(ctx context.Context) (*sql.Conn, error) {
 	conn, err := p.db.Conn(ctx)
+	if p.connector && matches(untrusted, err) && !matches(noTLS, err) {
+		return nil, connectorError{err}
+	}
 	if p.access.Worked() || !closedLogin(err) {
 		return conn, err
 	}

@@ -86,12 +86,15 @@ func Open(driver, dsn string) (*Store, error) {
 
 // OpenConnector is like [Open], but has c make each connection, so c can supply a password that changes.
 // The Store never closes c. An error or panic of c is treated like one of the driver: a secret manager
-// that is down, for example, is an outage. A nil c is a [guard.ErrInvalid].
+// that is down, for example, is an outage. So is any certificate error of c, since it may be about the
+// secret manager. A nil c is a [guard.ErrInvalid].
 func OpenConnector(c driver.Connector) (*Store, error) {
 	if c == nil {
 		return nil, fmt.Errorf("%w: mysqlstore.OpenConnector: the connector is nil", guard.ErrInvalid)
 	}
-	return newStore(safesql.OpenConnector(c, limitLockWaits)), nil
+	s := newStore(safesql.OpenConnector(c, limitLockWaits))
+	s.table.connector = true
+	return s, nil
 }
 
 func newStore(db *sql.DB) *Store {

@@ -34,6 +34,7 @@ type pool struct {
 	narrowed atomic.Bool
 
 	tlsAddress string // It is set if the DSN may have a client certificate.
+	connector  bool   // The user's connector makes the connections.
 
 	// Each verb needs a right of its own, so a read that succeeds says nothing about a write.
 	access storekit.Access
