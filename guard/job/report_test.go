@@ -12,7 +12,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
-	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -141,16 +140,11 @@ func TestADeadRunOfOncePerIsNoAbandonedDueTime(t *testing.T) {
 	})
 }
 
-// restartable is a store without persistence.
-type restartable struct{ *memstore.Store }
-
 func TestARunThatALostRecordInterruptsIsReported(t *testing.T) {
-	inFleet(t, func(t *testing.T, f *fleet) {
-		store := &restartable{memstore.New()}
-		f.store = store
+	inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
 		f.run(hourly, takes(10*time.Minute), job.AtMostOnce())
 		f.at("1h5m1s")
-		store.Store = memstore.New()
+		restart()
 		f.at("2h30m")
 		require.Equal(t, []string{"01:00 dead 1", "02:00 succeeded 1"}, f.history())
 		assert.Empty(t, f.attempts(guard.JobMissed))
