@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"slices"
 	"strings"
 	"time"
 
@@ -46,11 +45,7 @@ func (r *replica) hold(ctx context.Context, decide func(record, time.Time) (deci
 	if err != nil {
 		return result{err: err}
 	}
-	for _, run := range unstored {
-		if slices.Contains(d.record.Runs, run) && !slices.Contains(d.closed, run) { // It is written back after a lost record.
-			d.closed = append(d.closed, run)
-		}
-	}
+	d.closed = append(d.closed, writtenBack(unstored, rec, d)...)
 	d.closed = withGivenUp(d.closed, rec.Job.Open, d.record)
 	if !d.run.Due.IsZero() {
 		return r.attempt(ctx, d, overrun.C)

@@ -12,7 +12,7 @@
 //   - If the function fails or panics, that is recorded and the job goes on. See [Retry].
 //   - After downtime or a long run, the newest due time is made up and older ones are recorded as
 //     missed. See [CatchUp].
-//   - A changed schedule counts from when it is first seen. While replicas with both are up, each
+//   - A changed schedule counts from when it enters the record. While replicas with both are up, each
 //     due time of either is run once. Afterwards the old one is recorded as [Replaced].
 //   - An operator can [Pause] and [Resume] a job, and [Repeat] a due time.
 //

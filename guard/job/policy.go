@@ -103,8 +103,6 @@ func (p policy) serve(d *decision, stored record, inherited []runs.Cursor) {
 	s := step{id: own.ID, calendar: p.calendar, after: own.After, until: d.now, older: runs.Missed}
 	if p.lost(stored) && !p.known.after.IsZero() {
 		s.after = p.known.after
-	} else if !p.joined { // A replica that started later may have been the first to record the schedule.
-		s.after = earliest(s.after, p.from)
 	}
 	if p.superseded(d, s, inherited) {
 		s.newest = runs.Missed

@@ -39,6 +39,15 @@ func (r record) gaveUp(run runs.Run) bool {
 		})
 }
 
+// writtenBack returns the unreported outcomes that d restores after a lost record. If stored has the
+// attempt, another replica has already reported it as interrupted.
+func writtenBack(unreported []runs.Run, stored record, d decision) []runs.Run {
+	return slices.DeleteFunc(slices.Clone(unreported), func(run runs.Run) bool {
+		known := run.State == runs.Dead && slices.ContainsFunc(stored.Runs, func(s runs.Run) bool { return sameAttempt(s, run) })
+		return known || !slices.Contains(d.record.Runs, run) || slices.Contains(d.closed, run)
+	})
+}
+
 // commit saves rec and reports its news. After an error the store may have it all the same.
 func (r *replica) commit(ctx context.Context, rec record, news []runs.Run) error {
 	if err := rec.save(ctx, r.name); err != nil {

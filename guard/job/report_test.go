@@ -168,3 +168,20 @@ func TestNewsInAStartThatIsTakenBackIsReportedOnce(t *testing.T) {
 		assert.Equal(t, []string{"02:00 2"}, f.attempts(guard.JobMissed))
 	})
 }
+
+// It depends on which replica notices the loss first, so the loss comes at several moments.
+func TestARunThatALostRecordInterruptsIsAbandonedOnceWithAStandby(t *testing.T) {
+	for i := 0; i < 30 && !t.Failed(); i++ {
+		inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
+			f.run(hourly, takes(20*time.Minute), job.AtMostOnce())
+			f.at("1h0m3s")
+			f.run(hourly, succeed, job.AtMostOnce())
+			f.at("1h5m0.5s")
+			time.Sleep(time.Duration(i) * time.Second)
+			restart()
+			f.at("1h50m")
+			assert.LessOrEqual(t, len(f.reported(guard.JobDied)), 1, "died")
+			assert.LessOrEqual(t, len(f.reported(guard.JobAbandoned)), 1, "abandoned")
+		})
+	}
+}

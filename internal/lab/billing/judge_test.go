@@ -20,7 +20,7 @@ type evidence struct {
 	counters map[string]map[string]int // from the last scrape of each process
 	blind    []period                  // What a process began to record in these has not been scraped.
 	exits    []string                  // of processes that nobody had asked to stop
-	ready    map[string]schedule       // when each process was ready
+	every    map[string]time.Duration  // the job's interval in each process
 	inUse    []schedule
 }
 
@@ -137,13 +137,13 @@ func (ev *evidence) judgeDueTimes(f *findings, invoiced map[string]int) {
 	ev.judgeAlerts(f, unbilled)
 }
 
-// recordedFrom returns from when the store can know of s. Replicas may come and go while it accepts no
-// write, so that is the start of the first one with s that has begun a run.
+// recordedFrom returns from when the store knows of s. Replicas may come and go while it accepts no
+// write, so that is when the first one with s has begun a run.
 func (ev *evidence) recordedFrom(s, old schedule) time.Time {
 	first := s.until
 	for _, a := range ev.history {
-		if p := ev.ready[a.Holder]; p.every == s.every && p.from.After(old.until) && p.from.Before(first) {
-			first = p.from
+		if ev.every[a.Holder] == s.every && a.Began.After(old.until) && a.Began.Before(first) {
+			first = a.Began
 		}
 	}
 	return slices.MaxFunc([]time.Time{first, s.from}, time.Time.Compare)

@@ -76,7 +76,7 @@ func clock(t time.Time) string { return t.UTC().Format("15:04:05.000") }
 
 // run has events happen for the given time, and returns what the judge finds afterwards.
 func (p *play) run(seed uint64, length time.Duration) findings {
-	p.evidence = evidence{answers: map[entry][]answer{}, counters: map[string]map[string]int{}, ready: map[string]schedule{}}
+	p.evidence = evidence{answers: map[entry][]answer{}, counters: map[string]map[string]int{}, every: map[string]time.Duration{}}
 	for i := range replicas {
 		p.turn[i] = make(chan struct{}, 1)
 		p.launch(i, p.ttl)
@@ -182,7 +182,7 @@ func (p *play) launch(i int, every time.Duration) {
 	}
 	started.ended = make(chan struct{})
 	p.fleet[i].Store(started)
-	p.note(func(ev *evidence) { ev.ready[c.Name] = schedule{period{from: time.Now()}, every} })
+	p.note(func(ev *evidence) { ev.every[c.Name] = every })
 	p.logf("%s is ready", c.Name)
 	ctx, gone := context.WithCancel(context.Background())
 	p.watch.Go(func() { p.monitor(ctx, started) })
