@@ -21,10 +21,6 @@ const connections = 16
 // limits are in seconds and apply to each wait; two waits fit into [storekit.CallLimit].
 const limitLockWaits = `SET SESSION lock_wait_timeout = 4, SESSION innodb_lock_wait_timeout = 4`
 
-// abandonedFor is how long the server may go on with a blocked statement: the lock wait of
-// [limitLockWaits], and a second because InnoDB checks its timeouts only that often.
-const abandonedFor = 5 * time.Second
-
 // pool runs statements and classifies their errors.
 type pool struct {
 	db       *sql.DB
@@ -112,18 +108,13 @@ func (p *pool) send(ctx context.Context, statement func(context.Context, *sql.Co
 		if err != nil {
 			return err
 		}
-		began := time.Now()
 		sent, cancel := context.WithTimeout(p.life, storekit.CallLimit)
 		err = statement(sent, conn)
 		if matches(refused, err) || matches(denied, err) {
 			// A session keeps the expired password and the database-wide rights that it had at its login.
 			_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // This closes it.
 		}
-		if matches(hungUp, err) {
-			p.closeAt(conn, began.Add(abandonedFor))
-		} else {
-			_ = conn.Close()
-		}
+		_ = conn.Close()
 		cancel()
 		if !errors.Is(err, driver.ErrBadConn) || tries == 3 {
 			return err
@@ -132,17 +123,6 @@ func (p *pool) send(ctx context.Context, statement func(context.Context, *sql.Co
 			p.dropIdle()
 		}
 	}
-}
-
-// closeAt keeps the slot of a broken connection until then, because the server may still have its
-// session. The driver reports its own readTimeout with the same error as a reset by the server.
-// After [driver.ErrBadConn] nothing was sent, and database/sql has freed the slot already.
-func (p *pool) closeAt(conn *sql.Conn, at time.Time) {
-	kept, cancel := context.WithDeadline(p.life, at)
-	context.AfterFunc(kept, func() {
-		defer cancel()
-		_ = conn.Close()
-	})
 }
 
 // query never calls each after it has returned, although the statement may still be running.
