@@ -1,6 +1,7 @@
 package mysqlstore_test
 
 import (
+	"fmt"
 	"os"
 	"testing"
 	"time"
@@ -18,7 +19,7 @@ func TestDiagnoseWarnsOfGalera(t *testing.T) {
 	t.Parallel()
 	const provider = "/usr/lib/galera/libgalera_smm.so" // Debian's mariadb-server depends on it.
 	if _, err := os.Stat(provider); err != nil {
-		t.Skip("Galera is not installed")
+		proc.Check(t, fmt.Errorf("%s: %w", provider, proc.ErrMissing))
 	}
 	port, err := proc.TakePort(false)
 	require.NoError(t, err)
