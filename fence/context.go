@@ -18,11 +18,12 @@ type granted struct {
 	index map[string]*granted // all grants of the context by name; only By sets it
 }
 
-type grantKey struct{}
+// grantKey is known to package guard, whose contexts make their grant only when it is asked for.
+var grantKey any = (*Grant)(nil)
 
 // Value gives the grant to innermost.
 func (c *granted) Value(key any) any {
-	if key == (grantKey{}) {
+	if key == grantKey {
 		return c
 	}
 	return c.Context.Value(key)
@@ -32,7 +33,7 @@ func (c *granted) Value(key any) any {
 func (c *granted) String() string { return fmt.Sprintf("%v.fence(%v)", c.Context, c.grant) }
 
 func innermost(ctx context.Context) *granted {
-	c, _ := ctx.Value(grantKey{}).(*granted)
+	c, _ := ctx.Value(grantKey).(*granted)
 	return c
 }
 

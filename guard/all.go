@@ -110,7 +110,7 @@ func fencedBy(ctx context.Context, calls []*call) context.Context {
 	var names []string
 	for _, c := range calls {
 		if c.token() != 0 {
-			ctx, names = c.withGrant(ctx, c.currentLease().Owner), append(names, c.name)
+			ctx, names = c.withGrant(ctx), append(names, c.name)
 		}
 	}
 	if names == nil {

@@ -1,9 +1,9 @@
 package guard
 
 import (
+	"cmp"
 	"container/list"
 	"context"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -30,34 +30,38 @@ type call struct {
 
 	work   context.Context // of the work, and before that of the request for the lease
 	cancel context.CancelCauseFunc
+	fenced atomic.Value // It is work with the fencing grant, once the work has asked for that.
+	owner  string       // It is that of the first request, and then that of the lease.
+	flight flight       // It is the first request for the lease, and later the first one to release it.
+	limit  *time.Timer  // of MaxHold
 
-	has      bool        // it has its lease, and somebody to give it back
-	returned bool        // the work has returned
-	counted  bool        // in core.busy
-	atOnce   bool        // refused without a wait, or with a short one that it did not ask for
-	limit    *time.Timer // of MaxHold
+	has      bool // it has its lease, and somebody to give it back
+	returned bool // the work has returned
+	counted  bool // in core.busy
+	atOnce   bool // refused without a wait, or with a short one that it did not ask for
 
 	// Guard.mu
-	line     *line
-	place    *list.Element // in the line; nil unless it waits
-	turn     chan struct{} // has room for one: the wait is over
-	err      error         // why it ended without a lease
+	begun    bool // the work may have begun
+	done     bool // The lease is being given back, and renewals no longer change it.
+	again    bool // the lease was lost before the work could begin
+	stale    bool // a storage refused the token
 	attempts int32
+	slot     int32 // in core.working, from 1
 	nth      int32 // holder of the grant in this process, from 0
+
+	line  *line         // It is nil while c is in core.alone.
+	place *list.Element // in the line; nil unless it waits
+	turn  chan struct{} // has room for one: the wait is over
+	err   error         // why it ended without a lease
 
 	coolDown *coolDown // nil for none
 	writes   *writes   // nil before the first one
 
-	lease  Lease
-	first  fence.Token   // the token of the first holder
-	waited time.Duration // from began to the grant
-	ended  time.Duration // from began to the end of the work
-	begun  bool          // the work may have begun
-	done   bool          // the lease is given back, or being given back
-	lost   *LostError
-	again  bool // the lease was lost before the work could begin
-	stale  bool // a storage refused the token
-
+	lease   Lease
+	first   fence.Token   // the token of the first holder
+	waited  time.Duration // from began to the grant
+	ended   time.Duration // from began to the end of the work
+	lost    *LostError
 	aborted *LostError // Shutdown has cancelled the work with this cause, while the lease still stands.
 }
 
@@ -69,45 +73,8 @@ func (c *call) token() fence.Token {
 	return c.first + fence.Token(c.nth)
 }
 
-// acquire returns a call that has its lease. If it fails the observers have been notified.
-func acquire(ctx context.Context, n Name, wait time.Duration, p *plan) (*call, error) {
-	if n.guard == nil {
-		return nil, n.check()
-	}
-	c := &call{guard: n.guard, name: n.name, ctx: ctx, began: time.Now(), wait: wait, plan: p, outer: enclosing(ctx)}
-	defer c.giveUp()
-	c.observe()
-	err := n.check()
-	switch _, nested := callOf(c.ctx, c.guard.core, c.name); {
-	case err != nil:
-	case c.ctx.Err() != nil:
-		err = ended(c.ctx, c.name, nil)
-	case nested:
-		err = fmt.Errorf("%w: %q", ErrNested, c.name)
-	default:
-		c.work, c.cancel = context.WithCancelCause(c.ctx)
-		err = c.take()
-	}
-	if err != nil {
-		c.noteEnd(err)
-		c.tellRefused(err)
-		return nil, err
-	}
-	c.has = true
-	return c, nil
-}
-
-// run calls fn under c's lease and gives the lease back, also during a panic or Goexit.
-func (c *call) run(fn func(context.Context) error) (err error) {
-	defer func() { err = c.finish(err) }()
-	err = fn((*work)(c))
-	c.returned = true
-	return err
-}
-
-// giveUp is the end of a call that has no lease to give back. An observer or a layer
-// may have called runtime.Goexit, as a test that fails does: then it may stand in its
-// line, ask for the others or have the lease, and nobody will take care of that.
+// giveUp is the end of a call that has no lease to give back. An observer or a layer may have called
+// runtime.Goexit, as a failing test does. The call may then still be waiting, asking or holding.
 func (c *call) giveUp() {
 	if c.has {
 		return
@@ -115,17 +82,18 @@ func (c *call) giveUp() {
 	if c.cancel != nil {
 		c.cancel(nil)
 	}
-	g, l := c.guard, c.line
-	if l != nil {
-		if c.lease.Owner != "" {
-			c.term.Drop()
-		}
+	if c.lease.Owner != "" {
+		c.term.Drop()
+	}
+	if g := c.guard; c.counted {
 		g.mu.Lock()
-		switch {
+		switch l := c.queue(); {
+		case l == nil:
 		case c.place != nil:
 			l.remove(c)
 		case l.inquiry != nil && l.inquiry.opener == c:
-			l.inquiry.opener, l.inquiry.known = nil, true
+			q := l.inquiry
+			q.opener, q.known, q.request = nil, true, cmp.Or(q.request, c.request(c.owner))
 			l.moveOn()
 		case c.lease.Owner != "" && !c.done:
 			c.done = true
@@ -147,32 +115,41 @@ func (c *call) leave() {
 	g := c.guard
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	delete(g.working, c)
+	g.removeWorking(c)
 	g.leaveLocked()
 }
 
-// take returns once c has its lease and its work can begin.
-func (c *call) take() error {
-	for {
-		opens, err := c.guard.join(c)
-		if err == nil && opens {
-			opens, err = c.line.open(c)
-		}
-		if err == nil && !opens {
-			err = c.await()
-		}
-		if err != nil {
-			return err
-		}
-		if begun, err := c.begin(); begun || err != nil {
-			return err
-		}
+// awaitLease waits for c's turn in the queue, and lets its work begin. That may have taken long. If the
+// lease was lost meanwhile, c has to start again, and if the caller's context has ended, it gives up.
+func (c *call) awaitLease() (err error) {
+	if err := c.await(); err != nil {
+		return err
 	}
+	g, valid := c.guard, c.term.Valid()
+	if c.ctx.Err() != nil {
+		valid, err = false, ended(c.ctx, c.name, nil)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if valid && c.barred() {
+		valid, err = false, c.closedError()
+	}
+	if valid && c.lost == nil {
+		c.begin()
+		return nil
+	}
+	c.term.Drop() // Nothing of this lease may touch the next one.
+	if c.lost == nil {
+		c.loseLocked(LostGone, nil)
+	}
+	g.undoLocked(c.lease, time.Now())
+	c.again, c.lease = true, Lease{}
+	return err
 }
 
 // await returns once c's wait in the line is over.
 func (c *call) await() error {
-	if c.turn == nil { // it has the lease that the line kept
+	if c.turn == nil { // Its first request was granted, or it has taken a kept lease.
 		return nil
 	}
 	g := c.guard

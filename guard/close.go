@@ -48,7 +48,7 @@ func (g *Guard) Close(ctx context.Context) error {
 func (g *Guard) Shutdown(ctx context.Context) error {
 	g.mu.Lock()
 	g.refuseLocked(draining)
-	for c := range g.working {
+	for _, c := range g.working {
 		if c.plan.endless {
 			c.cancel(ErrClosed)
 		}
@@ -118,6 +118,11 @@ func (g *core) refuseLocked(s stage) {
 		}
 	}
 	g.stage = max(g.stage, s)
+	for _, c := range g.alone {
+		if !c.begun && c.barred() {
+			c.cancel(ErrClosed)
+		}
+	}
 	for _, l := range g.lines {
 		if q := l.inquiry; q != nil && q.opener != nil && q.opener.barred() {
 			q.opener.cancel(ErrClosed)
@@ -153,7 +158,7 @@ func (g *core) cancelWork() (names []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.refuseLocked(hurrying)
-	for c := range g.working {
+	for _, c := range g.working {
 		if c.done {
 			continue
 		}
@@ -176,7 +181,7 @@ func (g *core) stopRenewing() (running, pending []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.stage = expiring
-	for c := range g.working {
+	for _, c := range g.working {
 		if c.done {
 			pending = append(pending, c.name)
 		} else {
@@ -218,7 +223,7 @@ func (g *core) heldError(ctx context.Context) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var held []string
-	for c := range g.working {
+	for _, c := range g.working {
 		if c.term == nil { // It is tracked work without a lock.
 			held = append(held, "\n\t"+c.name)
 			continue

@@ -16,7 +16,6 @@ type core struct {
 	store                Store
 	address              string // for error messages; may be empty
 	identity             any    // equal for cores that share a store
-	alarms, inquiries    sync.Pool
 	renewer              renew.Renewer
 	acquiring, releasing renew.Gate
 	latency              atomic.Int64    // of the last acquisition that the store answered, in ns
@@ -25,11 +24,12 @@ type core struct {
 	end                  context.CancelFunc
 
 	mu       sync.Mutex
+	alone    map[string]*call // A name is here while only one call uses it, and otherwise in lines.
 	lines    map[string]*line
 	floors   map[string]fence.Token // for the next grant of a name, see refused
 	runs     map[string]run         // of names that may be kept
 	kept     int                    // how many are
-	working  map[*call]struct{}     // calls whose work has begun
+	working  []*call                // calls whose work has begun
 	busy     int                    // calls, and goroutines that work for them
 	undos    []undo                 // the last one is next
 	sending  map[string]string      // the names of the undos that are on their way, by owner
@@ -39,6 +39,7 @@ type core struct {
 	answered time.Time     // when that call was made, or the store has last answered a release since
 	left     []string      // names that could not be given back
 	stuck    []undo        // leases that the store will never take back
+	sweep
 }
 
 func (g *core) leaveLocked() {
@@ -46,6 +47,13 @@ func (g *core) leaveLocked() {
 	if g.busy == 0 && g.idle != nil {
 		close(g.idle)
 	}
+}
+
+// unlocked calls f without Guard.mu, which is held before and afterwards.
+func (g *core) unlocked(f func()) {
+	g.mu.Unlock()
+	defer g.mu.Lock()
+	f()
 }
 
 // backgroundLocked runs f while Close waits for it. Its caller is counted in busy.
@@ -59,4 +67,18 @@ func (g *core) backgroundLocked(f func()) {
 		}()
 		f()
 	}()
+}
+
+// addWorking and removeWorking take constant time, and far less of it than a map would. Guard.mu is held.
+func (g *core) addWorking(c *call) {
+	g.working = append(g.working, c)
+	c.slot = int32(len(g.working))
+}
+
+func (g *core) removeWorking(c *call) {
+	if last := len(g.working) - 1; c.slot > 0 {
+		moved := g.working[last]
+		g.working[c.slot-1], moved.slot = moved, c.slot
+		g.working[last], g.working, c.slot = nil, g.working[:last], 0
+	}
 }

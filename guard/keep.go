@@ -131,16 +131,15 @@ func (g *core) noteRun(name string, r run) {
 // keeps a name; the renewer asks for the TTL if work takes longer.
 //
 // An answer may come so late that others have had the name meanwhile. It keeps nothing, since
-// the first third of the new term is over by then.
+// the first third of the new term is over by then. Guard.mu is held, except during the request.
 func (c *call) renewToKeep(ctx context.Context, lease Lease, now time.Time) (kept, handedOn bool) {
 	g, l := c.guard, c.line
-	ctx, cancel := context.WithTimeout(ctx, c.answerWithin(lease, now))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.answerWithin(&lease, now, time.Now()))
 	defer cancel()
-	g.mu.Lock()
-	defer g.mu.Unlock()
 	lease.TTL, lease.Token = min(lease.TTL, KeptTTL), c.token()+KeptTokens
 	asked := renew.Now()
-	lease, err := g.renewNow(ctx, lease)
+	var err error
+	g.unlocked(func() { lease, err = g.store.Renew(ctx, lease) })
 	if err != nil || lease.Waiters || g.idle != nil || l.holder != c {
 		return false, false
 	}
@@ -215,7 +214,7 @@ func (l *line) letGo() {
 	lease.Waiters = l.kept.wanted
 	l.forget()
 	l.core.backgroundLocked(func() { // the calls have returned: only observers can hear of a loss
-		_, _ = last.giveBack(context.Background(), lease, time.Now(), false)
+		_, _ = last.judgeRelease(&lease, last.giveBack(context.Background(), &lease, time.Now(), false))
 	})
 }
 

@@ -30,10 +30,10 @@ func TestALateReportOfALossDoesNotBlockTheNextLease(t *testing.T) {
 		store := &granting{}
 		g, err := New(store)
 		require.NoError(t, err)
-		store.first = func() { g.lines["x"].inquiry.opener.Lose(nil, nil) }
+		store.first = func() { g.alone["x"].Lose(nil, nil) }
 		start := time.Now()
 		require.NoError(t, Do(t.Context(), g.Name("x"), func(context.Context) error {
-			g.lines["x"].holder.Lose(&renew.Lease{}, nil)
+			g.alone["x"].Lose(&renew.Lease{}, nil)
 			return nil
 		}))
 		assert.Zero(t, time.Since(start))

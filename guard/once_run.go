@@ -162,9 +162,7 @@ func (r *runner) execute(ctx context.Context, fn func(context.Context) error) (e
 func (r *runner) conclude(ctx context.Context, err error) {
 	c := r.call
 	r.run.Ended = r.earlier.storeTime(time.Now())
-	if c.limit != nil {
-		c.limit.Stop()
-	}
+	c.stopLimit()
 	valid, returned := c.term.Valid() && !c.wasAborted(), time.Now()
 	if r.result = err; err == nil && !valid {
 		err = c.lostError()

@@ -49,7 +49,7 @@ func (l *line) askTogether(ctx context.Context, requests []Request) {
 	for _, r := range requests {
 		all.Go(func() {
 			asked := renew.Now()
-			lease, err := l.core.admit(ctx, r)
+			lease, err := l.core.admit(ctx, &r, asked.Time)
 			l.core.mu.Lock()
 			defer l.core.mu.Unlock()
 			silence.Reset(min(tryLimit/2+4*time.Since(sent), answerIn))
@@ -74,14 +74,14 @@ func (l *line) askTogether(ctx context.Context, requests []Request) {
 // admitFirst gives a permit to the first call, which keeps the order of arrival. Guard.mu is held.
 func (l *line) admitFirst(r Request, g grant) bool {
 	c := l.first()
-	if c == nil || g.lease.Places == 0 || g.term.Over() {
+	if c == nil || g.lease.Places == 0 || g.term.Over(renew.Now()) {
 		return false
 	}
 	if r.Queue = c.queues(); !c.wants(r) {
 		return false
 	}
 	l.dismiss(c, nil)
-	c.lease, c.nth, c.first = g.lease, 0, 0
+	c.accept(&g.lease)
 	c.attempts++
 	l.hold(c, g.term)
 	l.holder = nil

@@ -53,7 +53,7 @@ func (c *call) track() (accepted bool) {
 		return false
 	}
 	c.work, c.cancel = context.WithCancelCause(c.ctx)
-	g.working[c] = struct{}{}
+	g.addWorking(c)
 	g.busy++
 	return true
 }
@@ -70,6 +70,6 @@ func (c *call) untrack() {
 	}
 	c.done = true
 	c.cancel(nil)
-	delete(g.working, c)
+	g.removeWorking(c)
 	g.leaveLocked()
 }

@@ -23,6 +23,13 @@ type undo struct {
 	until time.Time // then it is over by itself
 }
 
+// undo gives l back in the background.
+func (g *core) undo(l Lease) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.undoLocked(l, time.Now())
+}
+
 // undoLocked gives l back in the background, as was first tried at since. With l.Token
 // 0 it abandons the owner.
 func (g *core) undoLocked(l Lease, since time.Time) {
@@ -79,7 +86,7 @@ func (g *core) undoAll() {
 		err := g.undoNow(u.lease.restingSince(u.since), by)
 		tried = nil
 		if released(err) {
-			g.noteLocked(u.lease, err)
+			g.noteLocked(&u.lease, err)
 			pause = 20 * time.Millisecond
 			if g.undoing < len(g.undos) && (g.undoing < undoers || g.hurries()) {
 				g.undoing++
@@ -104,12 +111,12 @@ func (g *core) hurries() bool { return g.stage >= hurrying && g.undoing < 256 }
 
 // noteLocked takes the final answer to a release. Close needs to know that the store still answers,
 // and which releases have failed for good, as on a client that was closed.
-func (g *core) noteLocked(l Lease, err error) {
+func (g *core) noteLocked(l *Lease, err error) {
 	if g.stage != serving {
 		g.answered = time.Now()
 	}
 	if err != nil && !errors.Is(err, ErrLost) && l.Token != 0 && len(g.stuck) < undoMost {
-		g.stuck = append(g.stuck, undo{lease: l, until: l.Until})
+		g.stuck = append(g.stuck, undo{lease: *l, until: l.Until})
 	}
 }
 

@@ -22,12 +22,12 @@ type Gate struct {
 	probing bool
 }
 
-// Enter waits until a request may be sent, and reports false if ctx ends first or a deadline
+// Enter reports whether a request may be sent at once. If not, the caller has to call Await.
+func (g *Gate) Enter() bool { return g.present.Add(1) <= firstWindow }
+
+// Await waits until the request may be sent, and reports false if ctx ends first or a deadline
 // that is not zero passes. Otherwise the caller calls Leave when the request has ended.
-func (g *Gate) Enter(ctx context.Context, deadline time.Time) bool {
-	if g.present.Add(1) <= firstWindow {
-		return true
-	}
+func (g *Gate) Await(ctx context.Context, deadline time.Time) bool {
 	var late <-chan time.Time
 	if !deadline.IsZero() {
 		late = time.After(time.Until(deadline))

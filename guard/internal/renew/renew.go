@@ -25,10 +25,7 @@ type Term struct {
 }
 
 // Over reports whether the term has ended.
-func (t Term) Over() bool {
-	now := Now()
-	return !now.Before(t.end(now))
-}
+func (t Term) Over(now Moment) bool { return !now.Before(t.end(now)) }
 
 // Young is how much is left of the first third of the term.
 func (t Term) Young() time.Duration {
@@ -39,7 +36,12 @@ func (t Term) Young() time.Duration {
 func (t Term) length() time.Duration { return t.Until.Sub(t.Asked.Time) }
 
 // end is when the term is over. Go's clock stands still while the machine sleeps, the store's does not.
-func (t Term) end(now Moment) time.Time { return t.Until.Add(-now.sleptSince(t.Asked)) }
+func (t Term) end(now Moment) time.Time {
+	if slept := now.sleptSince(t.Asked); slept > 0 {
+		return t.Until.Add(-slept)
+	}
+	return t.Until
+}
 
 // Holder has a lease. The Renewer calls it without holding a lock, and may call it concurrently.
 type Holder interface {
@@ -88,8 +90,7 @@ type Lease struct {
 
 // Add renews l every third of ttl, beginning with term t. Requests get ctx's values and end with l. A
 // Lease is added once: answers for a former one must not touch the next.
-func (r *Renewer) Add(ctx context.Context, l *Lease, h Holder, ttl time.Duration, t Term) {
-	now := Now()
+func (r *Renewer) Add(ctx context.Context, l *Lease, h Holder, ttl time.Duration, t Term, now Moment) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	*l = Lease{renewer: r, holder: h, ctx: ctx, ttl: ttl, term: t}
@@ -103,9 +104,9 @@ func (r *Renewer) Add(ctx context.Context, l *Lease, h Holder, ttl time.Duration
 	r.schedule(l, next, now)
 }
 
-// Drop ends the renewing. It reports whether the lease stood until now, and whether a renewal was
-// ever sent: then its end is not certain to others until it is confirmed.
-func (l *Lease) Drop() (stood, touched bool) {
+// Drop ends the renewing. It returns the time, whether the lease stood until then, and whether a renewal
+// was ever sent: then its end is not certain to others until it is confirmed.
+func (l *Lease) Drop() (at time.Time, stood, touched bool) {
 	r := l.renewer
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -113,7 +114,7 @@ func (l *Lease) Drop() (stood, touched bool) {
 	stood = !l.dropped && !l.lost && now.Before(l.term.end(now))
 	l.dropped = true
 	r.remove(l)
-	return stood, l.touched
+	return now.Time, stood, l.touched
 }
 
 // Valid reports whether the lease stands now, by the clock and not by a timer. If it is lost, its
