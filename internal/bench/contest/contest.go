@@ -28,7 +28,8 @@ type Contestant struct {
 
 	// Sends lists the commands that the client itself sends, as INFO
 	// commandstats calls them, which counts what scripts call too. Default:
-	// evalsha and eval.
+	// evalsha, eval, and the compare-and-delete commands of Redis 8.4 and Valkey 9,
+	// delex and delifeq.
 	Sends []string
 
 	// Cancel says that W1 and W2 give it a context that can end. The others
@@ -85,7 +86,7 @@ func All() []Contestant {
 	for i := range all {
 		all[i].Nodes = max(all[i].Nodes, 1)
 		if all[i].Sends == nil {
-			all[i].Sends = []string{"evalsha", "eval"}
+			all[i].Sends = []string{"evalsha", "eval", "delex", "delifeq"}
 		}
 	}
 	return all
