@@ -91,7 +91,7 @@ func parse(args []string) (*config, error) {
 		if c.out+c.profile != "" {
 			return nil, errors.New("-against only prints: leave out -out and -profile")
 		}
-		c.quick, *names = true, cmp.Or(*names, "holdfast")
+		c.quick, *names = true, cmp.Or(*names, "holdfast,holdfast-keep")
 	}
 	c.together = c.together && !*apart
 	c.workloads, c.contestants = split(*w), split(*names)

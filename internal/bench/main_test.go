@@ -233,11 +233,17 @@ func TestCoresAreSharedUnlessAskedOtherwise(t *testing.T) {
 	}
 }
 
-func TestEveryRunHasEightGoroutinesAndTheSlowLink(t *testing.T) {
+func TestEveryRunHasTheLoadsThatMustNotGetSlower(t *testing.T) {
 	for name, plan := range map[string][]work.Workload{"full": work.Full(), "quick": work.Quick(), "against": work.Turns()} {
-		side := report.Side{Results: inShapesOf(plan, []work.Result{{Workload: "w2", Contestant: "holdfast"}, {Workload: "w9", Contestant: "holdfast"}})}
+		side := report.Side{Results: inShapesOf(plan, []work.Result{
+			{Workload: "w2", Contestant: "holdfast"}, {Workload: "w5", Contestant: "holdfast"}, {Workload: "w9", Contestant: "holdfast"},
+		})}
 		table := report.Compare(side, side)
-		for _, want := range []string{"w2, 8 goroutines", "w9, 64 goroutines, round trip 2ms", "w9, 1000 goroutines, round trip 2ms"} {
+		for _, want := range []string{
+			"w2, 4 goroutines", "w2, 8 goroutines", "w2, 16 goroutines", "w2, 64 goroutines", "w2, 256 goroutines",
+			"w5, 100000 leases, server stalls for 1s", "w9, one name again and again",
+			"w9, 64 goroutines, round trip 2ms", "w9, 1000 goroutines, round trip 2ms",
+		} {
 			if !strings.Contains(table, want) {
 				t.Errorf("the %s run lacks %s", name, want)
 			}

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"math"
 	"strings"
 	"text/tabwriter"
 
@@ -21,9 +22,12 @@ var compared = []table{
 	{workload: "w2", columns: []string{"pairs/s", "client CPU µs", "server CPU µs", "allocs/pair"}},
 	{workload: "w3", columns: []string{"acquisitions/s", "commands/acq"}},
 	{workload: "w4", columns: []string{"acquisitions/s", "crossings/s", "hand-over p50 µs", "commands/acq"}},
-	{workload: "w5", columns: []string{"client CPU %", "server CPU %", "heap B/lease"}},
+	{workload: "w5", columns: []string{"client CPU %", "server CPU %", "heap B/lease", "acquired in s"}},
 	{workload: "w9", columns: []string{"µs/lock", "commands/lock"}},
 }
+
+// losses are the numbers of W5 that Compare shows for the worst repetition.
+var losses = []string{"lost", "expired", "refused"}
 
 // Compare is a table of medians, with the median of the ratios within one
 // repetition and the range in which it lies.
@@ -47,6 +51,23 @@ func Compare(old, now Side) string {
 			}
 		}
 	}
+	for _, shape := range b.shapes("w5") {
+		for _, c := range b.contestants("w5", shape) {
+			for _, loss := range losses {
+				s := series{"w5", shape, c, loss}
+				row("w5, "+shape, c, loss+", worst run", a.worst(s), b.worst(s), "–", "–")
+			}
+		}
+	}
 	_ = w.Flush()
 	return text.String()
+}
+
+// worst prints the highest value of s, unless a repetition failed.
+func (p *Page) worst(s series) string {
+	v := p.highest(s)
+	if math.IsInf(v, 1) {
+		return "failed"
+	}
+	return number(v)
 }

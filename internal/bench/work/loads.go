@@ -1,6 +1,9 @@
 package work
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Workload is a workload by name, and how much of it is done.
 type Workload struct {
@@ -13,6 +16,9 @@ const ms = time.Millisecond
 
 // ours are those that hold the lock for long, or take turns, in W3.
 var ours = []string{"floor", "holdfast", "holdfast-fair"}
+
+// names are the shapes of W2 that have a target.
+var names = []Shape{{Goroutines: 4}, {Goroutines: 8}, {Goroutines: 16}, {Goroutines: 64}, {Goroutines: 256}}
 
 var elsewhere = []Shape{{Goroutines: 1}, {Goroutines: 64}, {Goroutines: 64, One: true}}
 
@@ -40,11 +46,19 @@ var (
 	million = Shape{Leases: 1_000_000, TTL: 10 * time.Second, Dur: 20 * time.Second, Only: []string{"holdfast-nowait"}}
 )
 
+// The ratios of W1 and W2 vary by about 0.1 on two cores, so even a quick run takes the median of 21
+// repetitions. One goroutine is the load of W1, and has no target in W2.
+func oneCaller() Workload { return Workload{"w1", W1, Load{Reps: 21, Dur: 100 * ms}} }
+
+func manyNames() Workload {
+	return Workload{"w2", W2, Load{Reps: 21, Dur: 100 * ms, Shapes: append([]Shape{{Goroutines: 1, Reps: 3}}, names...)}}
+}
+
 // Full is what takes half an hour on two cores.
 func Full() []Workload {
 	return []Workload{
-		{"w1", W1, Load{Reps: 40, Dur: 60 * ms}},
-		{"w2", W2, Load{Reps: 11, Dur: 200 * ms, Shapes: []Shape{{Goroutines: 1}, {Goroutines: 8}, {Goroutines: 64}, {Goroutines: 256}}}},
+		oneCaller(),
+		manyNames(),
 		{"w3", W3, Load{Reps: 3, Dur: time.Second, Shapes: []Shape{
 			{Goroutines: 2}, {Goroutines: 8}, {Goroutines: 64},
 			{Goroutines: 2, Hold: ms}, {Goroutines: 8, Hold: ms}, {Goroutines: 64, Hold: ms},
@@ -68,11 +82,11 @@ func Full() []Workload {
 // QuickTTL keeps renewals and restart grace within the time of Quick.
 const QuickTTL = 3 * time.Second
 
-// Quick takes about six minutes and has every shape that a bar is about.
+// Quick takes about nine minutes and has every shape that a bar is about.
 func Quick() []Workload {
 	return []Workload{
-		{"w1", W1, Load{Reps: 20, Dur: 40 * ms}},
-		{"w2", W2, Load{Reps: 7, Dur: 100 * ms, Shapes: []Shape{{Goroutines: 1, Reps: 3}, {Goroutines: 8}, {Goroutines: 64}, {Goroutines: 256}}}},
+		oneCaller(),
+		manyNames(),
 		{"w3", W3, Load{Reps: 1, Dur: 500 * ms, Shapes: []Shape{
 			{Goroutines: 64}, {Goroutines: 64, Hold: ms},
 			{Goroutines: 64, Hold: 10 * ms, Dur: 2 * time.Second, Only: ours},
@@ -95,18 +109,20 @@ func Quick() []Workload {
 	}
 }
 
-// Turns is for two programs that take turns. With one contestant they need about
-// three minutes. Repetitions are short, since neighbours are compared.
+// Turns is for two programs that take turns. They need about five minutes on one server.
+// Repetitions are short, since neighbours are compared.
 func Turns() []Workload {
 	return []Workload{
 		{"w1", W1, Load{Reps: 120, Dur: 40 * ms}},
-		{"w2", W2, Load{Reps: 40, Dur: 100 * ms, Shapes: []Shape{{Goroutines: 8}, {Goroutines: 64}}}},
+		{"w2", W2, Load{Reps: 31, Dur: 100 * ms, Shapes: slices.Clone(names)}},
 		{"w3", W3, Load{Reps: 20, Dur: 200 * ms, Shapes: []Shape{{Goroutines: 64}, {Goroutines: 64, Hold: ms}}}},
 		{"w4", W4, Load{Reps: 16, Dur: 300 * ms, Shapes: []Shape{
 			{Processes: 4, Goroutines: 1, Reps: 24}, {Processes: 4, Goroutines: 8},
 			{Processes: 4, Goroutines: 1, Hold: ms}, {Processes: 4, Goroutines: 8, Hold: ms},
 		}}},
-		{"w5", W5, Load{Reps: 10, Dur: time.Second, Shapes: []Shape{{Leases: 10_000}}}},
-		{"w9", W9, Load{Shapes: []Shape{{Use: again, Reps: 20, Dur: 50 * ms}, far64, far1000}}},
+		{"w5", W5, Load{Reps: 2, Dur: time.Second, Shapes: []Shape{{Leases: 10_000, Reps: 10}, stalled}}},
+		{"w9", W9, Load{Reps: 20, Dur: 50 * ms, Shapes: []Shape{
+			{Use: again}, {Use: inTurn}, {Use: takeOver}, {Use: fresh, RTT: 2 * ms}, far64, far1000,
+		}}},
 	}
 }
