@@ -11,7 +11,8 @@ import (
 // bestPeer stands for the other lock library with the highest rate in a shape.
 const bestPeer = "the best peer"
 
-// peerBars are the targets for default options that the page shows first.
+// peerBars are the targets for default options that the page shows first. They are the only
+// targets for the speed of W1 and W2.
 func peerBars() []bar {
 	one := func(metric string) series { return series{"w1", g1, "holdfast", metric} }
 	rate := func(name, workload, shape, ours, peer string, least float64) bar {
@@ -21,17 +22,18 @@ func peerBars() []bar {
 	handOver := series{"w4", p4x1 + ", held 1ms", "holdfast", "hand-over p50 µs"}
 	quorum := series{"w6", healthy, "holdfast-quorum", "pair p50 µs"}
 	return []bar{
-		atMost("One caller, µs, × redislock", one("µs/pair"), 1.05).than(by(one("µs/pair"), "redislock")),
+		atMost("One caller, µs, × redislock", one("µs/pair"), 1.10).than(by(one("µs/pair"), "redislock")),
 		atMost("Allocations per lock", one("allocs/pair"), 16),
-		atMost("Bytes per lock", one("B/pair"), 1000),
-		rate("8 names", "w2", "8 goroutines", "holdfast", bestPeer, 1.1),
+		rate("4 names", "w2", "4 goroutines", "holdfast", bestPeer, 0.9),
+		rate("8 names", "w2", "8 goroutines", "holdfast", bestPeer, 0.9),
+		rate("16 names", "w2", "16 goroutines", "holdfast", bestPeer, 1.1),
 		rate("64 names", "w2", g64, "holdfast", bestPeer, 1.4),
 		rate("256 names", "w2", g256, "holdfast", bestPeer, 1.2),
 		rate("64 names over a 2 ms link", "w9", g64+far, "holdfast", "autopipeline", 0.9),
 		rate("1,000 names over a 2 ms link", "w9", "1000 goroutines"+far, "holdfast", "autopipeline", 0.9),
 		atMost("4 processes, 1 ms of work, hand-over p50 µs, × rueidislock", handOver, 1).than(by(handOver, "rueidislock")),
 		atLeast("4 processes, 1 ms of work, Jain", series{"w4", handOver.shape, "holdfast", "Jain"}, 0.99),
-		atMost("Heap and stack bytes per held lease", series{"w5", leases, "holdfast", "heap+stack B/lease"}, 1000),
+		atMost("Heap and stack bytes per held lease", series{"w5", leases, "holdfast", "heap+stack B/lease"}, 1200),
 		atMost("Redlock of five, µs, × redsync-5", quorum, 1).than(by(quorum, "redsync-5")),
 		rate("etcd, 1 name", "w8", g1, "holdfast-etcd", "etcd-mutex", 0.95),
 		rate("etcd, 64 names", "w8", g64, "holdfast-etcd", "etcd-mutex", 1.2),

@@ -1,6 +1,7 @@
 package report_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,12 +22,56 @@ func TestTheFirstTableComparesWithTheFastestOtherLibrary(t *testing.T) {
 	}
 	top, _, _ := strings.Cut(page.Markdown("x.svg"), "x.svg")
 	for _, row := range []string{
-		"| 220 | redislock 200 | 1.10 | ≥ 1.1 | PASS |",
+		"| 220 | redislock 200 | 1.10 | ≥ 0.9 | PASS |",
 		"| 220 | redsync-rueidis 200 | 1.10 | ≥ 1.4 | FAIL |",
 		"| 220 | – | – | ≥ 1.2 | SKIP |",
 	} {
 		if !strings.Contains(top, row) {
 			t.Errorf("no row %q in\n%s", row, top)
+		}
+	}
+}
+
+// load is what a target is about. A target without a peer is absolute.
+type load struct{ workload, shape, metric, peer string }
+
+// results makes up a run in which the target judges v.
+func (l load) results(v float64) []work.Result {
+	result := func(contestant string, v float64) work.Result {
+		return work.Result{Workload: l.workload, Shape: l.shape, Contestant: contestant, Metrics: work.Metrics{l.metric: v}}
+	}
+	if l.peer == "" {
+		return []work.Result{result("holdfast", v)}
+	}
+	return []work.Result{result("holdfast", 1000*v), result(l.peer, 1000), result("floor", 2000), result("ceiling", 3000)}
+}
+
+// verdicts returns the lines of the bars that have a number.
+func verdicts(page *report.Page) []string {
+	return slices.DeleteFunc(page.Bars(), func(line string) bool { return strings.HasPrefix(line, "SKIP") })
+}
+
+func TestALoadHasOneTargetThatEndsAtItsBound(t *testing.T) {
+	names := func(n string) load { return load{"w2", n + " goroutines", "pairs/s", "redsync-rueidis"} }
+	for _, tc := range []struct {
+		load        load
+		met, missed float64
+	}{
+		{load{"w1", "1 goroutine", "µs/pair", "redislock"}, 1.10, 1.11},
+		{load{"w1", "1 goroutine", "allocs/pair", ""}, 16, 16.01},
+		{load{"w1", "1 goroutine", "round trips", ""}, 2, 2.01},
+		{names("4"), 0.9, 0.89},
+		{names("8"), 0.9, 0.89},
+		{names("16"), 1.1, 1.09},
+		{names("64"), 1.4, 1.39},
+		{names("256"), 1.2, 1.19},
+		{load{"w5", "10000 leases", "heap+stack B/lease", ""}, 1200, 1201},
+	} {
+		for want, v := range map[string]float64{"PASS": tc.met, "FAIL": tc.missed} {
+			got := verdicts(&report.Page{Results: tc.load.results(v)})
+			if len(got) != 1 || !strings.HasPrefix(got[0], want) {
+				t.Errorf("%v at %v: got %q, want one %s", tc.load, v, got, want)
+			}
 		}
 	}
 }

@@ -20,8 +20,8 @@ type panel struct {
 }
 
 var panels = []panel{
-	{"W1: time of acquire + release, × floor; less is better", series{workload: "w1", shape: g1, metric: "µs/pair"}, "floor", false, 1.1},
-	{"W2: pairs per second, 256 goroutines, × floor", series{workload: "w2", shape: g256, metric: "pairs/s"}, "floor", false, 2.5},
+	{"W1: time of acquire + release, × redislock; less is better", series{workload: "w1", shape: g1, metric: "µs/pair"}, "redislock", false, 1.1},
+	{"W2: pairs per second, 256 goroutines, × the best peer", series{workload: "w2", shape: g256, metric: "pairs/s"}, bestPeer, false, 1.2},
 	{"W3: acquisitions per second, 64 goroutines, × floor", series{workload: "w3", shape: g64, metric: "acquisitions/s"}, "floor", true, 25},
 	{"W3: Jain's index of fairness, 64 goroutines", series{workload: "w3", shape: g64, metric: "Jain"}, "", false, 0.99},
 	{"W4: hand-overs between 4 processes per second, × floor", series{workload: "w4", shape: p4x1, metric: "crossings/s"}, "floor", false, 3},
@@ -116,7 +116,7 @@ func (p *Page) bars(pn panel) (names []string, values []float64) {
 	for _, name := range p.contestants(pn.series.workload, pn.series.shape) {
 		v := p.median(by(pn.series, name))
 		if pn.base != "" {
-			v = p.ratio(by(pn.series, name), by(pn.series, pn.base))
+			v = p.ratio(by(pn.series, name), p.resolve(by(pn.series, pn.base)))
 		}
 		if stats.Known(v) {
 			names, values = append(names, name), append(values, v)

@@ -66,7 +66,7 @@ func (p *Page) Markdown(plot string) string {
 	}
 	b.WriteString(p.peerTable())
 	fmt.Fprintf(&b, "\nMedians over the repetitions; × is the median of the ratios within one repetition. Numbers of different runs\n"+
-		"do not compare, ratios do.\n\n![Holdfast and others in multiples of the raw commands](%s)\n\n"+
+		"do not compare, ratios do.\n\n![Holdfast and others side by side](%s)\n\n"+
 		"A dashed line is what holdfast has to reach.\n", plot)
 	b.WriteString("\n## Bars\n\n```text\n" + strings.Join(p.Bars(), "\n") + "\n```\n")
 	for _, t := range tables {
