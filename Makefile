@@ -37,7 +37,7 @@ cover: ## statement coverage of guard, guard/redisstore, retry and fence: 90 % e
 fuzz: ## run every fuzz target for FUZZTIME (30s) each
 	@bash .ci/fuzz.sh
 
-bench: ## us, other lock libraries and the bare client side by side, or ARGS='-against COMMIT'
+bench: ## us, other lock libraries and the bare client side by side on two Redis versions, or ARGS='-against COMMIT'
 	cd internal/bench && go run . $(ARGS)
 
 clientgo: ## of make release: kubestore beside client-go's election: exclusion, requests and hand-over time

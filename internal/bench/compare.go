@@ -3,10 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"log"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/holdfast-go/holdfast/internal/bench/against"
@@ -15,8 +17,8 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
-// compare starts a program for each commit, with the same arguments. So these come
-// here too, and measure.
+// compare starts a program for each commit, with the same arguments and the file of one
+// server. So these come here too, and measure.
 func (c *config) compare(stdout io.Writer) error {
 	if commit := against.Commit(); commit != "" {
 		log.SetPrefix(commit + " ")
@@ -30,7 +32,7 @@ func (c *config) compare(stdout io.Writer) error {
 			if err != nil {
 				return nil, err
 			}
-			r, err := c.measure(plan, wait)
+			r, err := c.measure(c.redis, plan, wait)
 			if err != nil {
 				return nil, err
 			}
@@ -39,10 +41,32 @@ func (c *config) compare(stdout io.Writer) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	sides, err := against.Run(ctx, c.against, c.args)
+	servers, _, err := c.servers()
 	if err != nil {
+		return err
+	}
+	if err := c.compareOn(ctx, servers, stdout); err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
-	_, err = io.WriteString(stdout, report.Compare(sides[0], sides[1]))
-	return err
+	return nil
+}
+
+// compareOn prints a table for each server as soon as it is measured.
+func (c *config) compareOn(ctx context.Context, servers []redisServer, stdout io.Writer) error {
+	pair, err := against.Build(ctx, c.against)
+	if err != nil {
+		return err
+	}
+	defer pair.Close()
+	for _, s := range servers {
+		log.Printf("measuring on %s", s.version)
+		sides, err := pair.Run(ctx, slices.Concat(c.args, []string{"-redis", s.bin})) // The last -redis counts.
+		if err != nil {
+			return err
+		}
+		if _, err := fmt.Fprintf(stdout, "On %s:\n\n%s\n", s.version, report.Compare(sides[0], sides[1])); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -49,6 +49,7 @@ func TestACommitWithOtherNamesIsMeasured(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, row := range []string{
+		`^On \w+ [\d.]+:\n`,
 		`(?m)^\| workload +\| contestant +\| number +\| old: [0-9a-f]+ +\| new: [0-9a-f]+-dirty \|`,
 		`(?m)^\| w1, 1 goroutine +\| holdfast +\| allocs/pair +\| \d+\.\d +\| \d+\.\d +\| \d\.\d+ +\| \d\.\d+ to \d\.\d+ +\|$`,
 		`(?m)^\| w4, 4 processes of 1 goroutine, held 1ms +\| holdfast +\| acquisitions/s +\| [\d.]+ +\| [\d.]+ +\| \d`,

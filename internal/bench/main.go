@@ -40,7 +40,7 @@ type config struct {
 	reps     int
 	dur      time.Duration
 	ttl      time.Duration
-	bin      string
+	redis    string
 	out      string
 
 	profile string
@@ -73,19 +73,23 @@ func parse(args []string) (*config, error) {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	w := f.String("w", "", "workloads, such as w1,w3 (default all)")
 	names := f.String("c", "", "contestants (default all); ratios need floor, or redsync-5 in w6")
-	f.BoolVar(&c.quick, "quick", false, "fewer shapes and shorter: about six minutes")
+	f.BoolVar(&c.quick, "quick", false, "fewer shapes and shorter, except in w1 and w2: about ten minutes")
 	f.BoolVar(&c.together, "together", true, "servers and clients share all CPUs")
 	apart := f.Bool("apart", false, "servers and clients get half of the CPUs each; overrides -together")
 	f.StringVar(&c.shape, "s", "", "only shapes with this in their name, such as '256 goroutines'")
 	f.IntVar(&c.reps, "reps", 0, "repetitions, instead of each workload's own")
 	f.DurationVar(&c.dur, "dur", 0, "time of a measurement, instead of each workload's own")
 	f.DurationVar(&c.ttl, "ttl", 0, "TTL of the locks, whole seconds (default 10s, 3s with -quick)")
-	f.StringVar(&c.bin, "redis", "redis-server", "server to start")
+	f.StringVar(&c.redis, "redis", "", "current, debian or a `file` for that server only, or both for all workloads on both "+
+		"(default all on the current Redis and w1 and w2 on Debian's; both with -against)")
 	f.StringVar(&c.out, "out", "", "folder for benchmark.md and benchmark.svg (default ../../docs/results if all is run, otherwise nothing is written)")
-	f.StringVar(&c.profile, "profile", "", "file for a CPU profile of this process: not of servers, and not of w4 and w5")
-	f.StringVar(&c.against, "against", "", "commit to compare holdfast with, in w1 to w5 and w9: about three minutes; with -reps 200 longer and more exact")
+	f.StringVar(&c.profile, "profile", "", "file for a CPU profile of this process on the first Redis: not of servers, and not of w4 and w5")
+	f.StringVar(&c.against, "against", "", "commit to compare holdfast with, in w1 to w5 and w9: about five minutes on each Redis")
 	if err := f.Parse(args); err != nil {
 		return nil, err
+	}
+	if f.NArg() > 0 {
+		return nil, fmt.Errorf("%q is not a flag", f.Arg(0))
 	}
 	if c.against != "" {
 		if c.out+c.profile != "" {
@@ -161,12 +165,10 @@ func (c *config) run(stdout io.Writer) error {
 			return err
 		}
 	}
-	begin, load := time.Now(), busy()
-	r, err := c.profiled(plan)
+	page, err := c.page(plan)
 	if err != nil {
 		return err
 	}
-	page := report.Page{About: c.about(begin, load), Results: r.Results}
 	if c.out == "" {
 		_, err = io.WriteString(stdout, page.Markdown("benchmark.svg"))
 		return err
@@ -177,10 +179,40 @@ func (c *config) run(stdout io.Writer) error {
 		os.WriteFile(filepath.Join(c.out, "benchmark.svg"), []byte(page.Plot()), 0o644))
 }
 
+// page measures the plan on the first server, and a part of it on the second.
+func (c *config) page(plan []work.Workload) (*report.Page, error) {
+	servers, note, err := c.servers()
+	if err != nil {
+		return nil, err
+	}
+	begin, load, first := time.Now(), busy(), servers[0]
+	log.Printf("measuring on %s", first.version)
+	r, err := c.profiled(first.bin, plan)
+	if err != nil {
+		return nil, err
+	}
+	page := &report.Page{Redis: first.version, Current: first.current, Results: r.Results}
+	versions := first.version
+	if part := c.beside(plan); len(servers) > 1 && len(part) > 0 {
+		second := servers[1]
+		log.Printf("measuring on %s", second.version)
+		if r, err = c.measure(second.bin, part, nil); err != nil {
+			return nil, err
+		}
+		page.Beside = &report.Page{Redis: second.version, Results: r.Results}
+		versions += " and " + second.version
+	}
+	page.About = c.about(begin, load, versions)
+	if note != "" {
+		page.About = append(page.About, note)
+	}
+	return page, nil
+}
+
 // profiled is measure with a profile if one is wanted.
-func (c *config) profiled(plan []work.Workload) (*work.Run, error) {
+func (c *config) profiled(bin string, plan []work.Workload) (*work.Run, error) {
 	if c.profile == "" {
-		return c.measure(plan, nil)
+		return c.measure(bin, plan, nil)
 	}
 	f, err := os.Create(c.profile)
 	if err != nil {
@@ -191,15 +223,15 @@ func (c *config) profiled(plan []work.Workload) (*work.Run, error) {
 		return nil, err
 	}
 	defer pprof.StopCPUProfile()
-	return c.measure(plan, nil)
+	return c.measure(bin, plan, nil)
 }
 
-// measure runs the plan on servers of its own. It waits before each repetition if
+// measure runs the plan on servers that it starts from bin. It waits before each repetition if
 // wait is set.
-func (c *config) measure(plan []work.Workload, wait func() bool) (*work.Run, error) {
+func (c *config) measure(bin string, plan []work.Workload, wait func() bool) (*work.Run, error) {
 	r := &work.Run{TTL: c.ttl, Names: c.contestants, Log: log.Printf, Wait: wait}
 	for range nodes {
-		s, err := server.Start(c.bin)
+		s, err := server.Start(bin)
 		if err != nil {
 			return nil, err
 		}
@@ -220,16 +252,12 @@ func (c *config) measure(plan []work.Workload, wait func() bool) (*work.Run, err
 }
 
 // about is the head of the page.
-func (c *config) about(begin time.Time, load string) []string {
-	version, err := server.Version(c.bin)
-	if err != nil {
-		version = err.Error()
-	}
+func (c *config) about(begin time.Time, load, versions string) []string {
 	about := []string{
 		fmt.Sprintf("%v, `%s`", time.Since(begin).Round(time.Second),
 			strings.Join(append([]string{"go run ."}, os.Args[1:]...), " ")),
 		fmt.Sprintf("%s/%s, %s, on loopback%s", runtime.GOOS, runtime.GOARCH, place.About(), load),
-		fmt.Sprintf("Redis %s without persistence, %s, TTL %v", version, runtime.Version(), c.ttl),
+		fmt.Sprintf("%s without persistence, %s, TTL %v", versions, runtime.Version(), c.ttl),
 	}
 	for _, other := range []struct {
 		workload string

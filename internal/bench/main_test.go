@@ -80,7 +80,7 @@ func TestEveryContestantRunsEveryWorkloadItIsIn(t *testing.T) {
 
 // A busy machine may give a short measurement no time at all. Its metrics still need a sample each.
 func TestAMeasurementWithoutTimeHasEveryMetric(t *testing.T) {
-	c := &config{ttl: time.Minute, contestants: []string{"holdfast"}, bin: binary(t)}
+	c := &config{ttl: time.Minute, contestants: []string{"holdfast"}}
 	load := func(shapes ...work.Shape) work.Load { return work.Load{Reps: 1, Dur: time.Nanosecond, Shapes: shapes} }
 	plan := []work.Workload{
 		{Name: "w1", Do: work.W1, Load: load()},
@@ -89,7 +89,7 @@ func TestAMeasurementWithoutTimeHasEveryMetric(t *testing.T) {
 		{Name: "w4", Do: work.W4, Load: load(work.Shape{Processes: 2, Goroutines: 2, EachOnce: true})},
 		{Name: "w9", Do: work.W9, Load: load(work.Shape{Use: "two processes in turn"})},
 	}
-	run, err := c.measure(plan, nil)
+	run, err := c.measure(binary(t), plan, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,11 +111,11 @@ func TestAMeasurementWithoutTimeHasEveryMetric(t *testing.T) {
 // smoke measures names for an instant.
 func smoke(t *testing.T, names []string) []work.Result {
 	t.Helper()
-	c := &config{ttl: time.Second, contestants: names, bin: binary(t)}
+	c := &config{ttl: time.Second, contestants: names}
 	load := func(shapes ...work.Shape) work.Load {
 		return work.Load{Reps: 1, Dur: 30 * time.Millisecond, Shapes: shapes}
 	}
-	r, err := c.measure([]work.Workload{
+	r, err := c.measure(binary(t), []work.Workload{
 		{Name: "w1", Do: work.W1, Load: load()},
 		{Name: "w2", Do: work.W2, Load: load(work.Shape{Goroutines: 70})},
 		{Name: "w3", Do: work.W3, Load: load(work.Shape{Goroutines: 4, Hold: time.Millisecond, EachOnce: true})},

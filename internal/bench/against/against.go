@@ -10,15 +10,15 @@ import (
 	"github.com/holdfast-go/holdfast/internal/bench/report"
 )
 
-// Run builds the bench of another commit, starts it and this program, both with
-// args, and lets them take turns. It returns what they have measured, the other
-// commit first.
-func Run(ctx context.Context, commit string, args []string) ([]report.Side, error) {
-	dir, err := os.MkdirTemp("", "holdfast-bench-")
-	if err != nil {
-		return nil, err
-	}
-	defer os.RemoveAll(dir)
+// Pair is the bench of another commit and this program.
+type Pair struct {
+	old, now string // the commits
+	dir      string
+	program  string // of the old commit, in dir
+}
+
+// Build builds the bench of another commit. The caller closes the Pair.
+func Build(ctx context.Context, commit string) (*Pair, error) {
 	old, err := run(ctx, ".", "git", "describe", "--always", "--exclude=*", commit)
 	if err != nil {
 		return nil, err
@@ -27,17 +27,31 @@ func Run(ctx context.Context, commit string, args []string) ([]report.Side, erro
 	if err != nil {
 		return nil, err
 	}
-	log.Printf("building the bench of %s", old)
-	program, err := build(ctx, old, dir)
+	dir, err := os.MkdirTemp("", "holdfast-bench-")
 	if err != nil {
 		return nil, err
 	}
-	a, err := start(ctx, old, program, args)
+	p := &Pair{old: old, now: now, dir: dir}
+	log.Printf("building the bench of %s", old)
+	if p.program, err = build(ctx, old, dir); err != nil {
+		p.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+// Close removes what was built.
+func (p *Pair) Close() { _ = os.RemoveAll(p.dir) }
+
+// Run starts both programs with args, and lets them take turns. It returns what they
+// have measured, the other commit first.
+func (p *Pair) Run(ctx context.Context, args []string) ([]report.Side, error) {
+	a, err := start(ctx, p.old, p.program, args)
 	if err != nil {
 		return nil, err
 	}
 	defer a.end()
-	b, err := start(ctx, now, "", args)
+	b, err := start(ctx, p.now, "", args)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +59,7 @@ func Run(ctx context.Context, commit string, args []string) ([]report.Side, erro
 	if err := alternate(a, b); err != nil {
 		return nil, err
 	}
-	return []report.Side{{Commit: old, Results: a.Results}, {Commit: now, Results: b.Results}}, nil
+	return []report.Side{{Commit: p.old, Results: a.Results}, {Commit: p.now, Results: b.Results}}, nil
 }
 
 // alternate lets both measure in turn until they are done. Who goes first changes

@@ -231,7 +231,8 @@ func w10Bars() []bar {
 }
 
 // Bars returns a line for each bar of the workloads that were run: PASS or FAIL,
-// what it is about, the number and the bar; or SKIP if the number is missing.
+// what it is about, the number and the bar; or SKIP if the number is missing, or
+// NOT JUDGED if it is from another Redis than the current one.
 func (p *Page) Bars() []string {
 	run := p.seen(func(r work.Result) (string, bool) { return r.Workload, true })
 	var lines []string
@@ -239,7 +240,11 @@ func (p *Page) Bars() []string {
 		if !slices.Contains(run, b.value.workload) {
 			continue
 		}
-		lines = append(lines, b.line(p.measured(b)))
+		line := p.line(b, p.measured(b))
+		if p.Beside != nil && len(p.Beside.shapes(b.value.workload)) > 0 {
+			line += fmt.Sprintf(" (%s on %s)", number(p.Beside.measured(b)), p.Beside.Redis)
+		}
+		lines = append(lines, line)
 	}
 	return lines
 }
@@ -255,9 +260,18 @@ func (p *Page) measured(b bar) float64 {
 	return p.median(b.value)
 }
 
-func (b bar) line(v float64) string {
-	verdict, limit := b.judge(v)
+func (p *Page) line(b bar, v float64) string {
+	verdict, limit := p.judge(b, v)
 	return fmt.Sprintf("%s %s: %s vs %s", verdict, b.name, number(v), limit)
+}
+
+// judge withholds the verdict of b on a Redis that the targets are not set for.
+func (p *Page) judge(b bar, v float64) (verdict, limit string) {
+	verdict, limit = b.judge(v)
+	if verdict != "SKIP" && !p.Current && work.OnRedis(b.value.workload) {
+		verdict = "NOT JUDGED"
+	}
+	return verdict, limit
 }
 
 func (b bar) judge(v float64) (verdict, limit string) {

@@ -57,16 +57,27 @@ func (p *Page) resolve(s series) series {
 // peerTable has a row for each of peerBars. A row that was not measured says SKIP.
 func (p *Page) peerTable() string {
 	var text strings.Builder
-	text.WriteString("\n## Default options against the peers\n\n" +
-		"| load | holdfast | peer | result | target | verdict |\n|---|---:|---|---:|---:|---|\n")
+	head, rule := "| load | holdfast | peer | result | target | verdict |", "|---|---:|---|---:|---:|---|"
+	if p.Beside != nil {
+		head, rule = head+" result on "+p.Beside.Redis+" |", rule+"---:|"
+	}
+	judged := "on which their targets are judged"
+	if !p.Current {
+		judged = "which is not known to be the current Redis, so their targets are not judged"
+	}
+	fmt.Fprintf(&text, "\n## Default options against the peers\n\nThe loads on Redis ran on %s, %s.\n\n%s\n%s\n", p.Redis, judged, head, rule)
 	for _, b := range peerBars() {
 		over, peer := p.resolve(b.over), "–"
 		if v := p.median(over); stats.Known(v) {
 			peer = over.contestant + " " + number(v)
 		}
 		v := p.measured(b)
-		verdict, limit := b.judge(v)
-		fmt.Fprintf(&text, "| %s | %s | %s | %s | %s | %s |\n", b.name, number(p.median(b.value)), peer, number(v), limit, verdict)
+		verdict, limit := p.judge(b, v)
+		fmt.Fprintf(&text, "| %s | %s | %s | %s | %s | %s |", b.name, number(p.median(b.value)), peer, number(v), limit, verdict)
+		if p.Beside != nil {
+			fmt.Fprintf(&text, " %s |", number(p.Beside.measured(b)))
+		}
+		text.WriteString("\n")
 	}
 	return text.String()
 }

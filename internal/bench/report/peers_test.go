@@ -10,7 +10,7 @@ import (
 )
 
 func TestTheFirstTableComparesWithTheFastestOtherLibrary(t *testing.T) {
-	var page report.Page
+	page := report.Page{Current: true}
 	for shape, rates := range map[string]map[string]float64{
 		"8 goroutines":   {"holdfast": 220, "redislock": 200, "redsync-rueidis": 100, "ceiling": 900, "holdfast-one": 900},
 		"64 goroutines":  {"holdfast": 220, "redislock": 100, "redsync-rueidis": 200},
@@ -68,10 +68,47 @@ func TestALoadHasOneTargetThatEndsAtItsBound(t *testing.T) {
 		{load{"w5", "10000 leases", "heap+stack B/lease", ""}, 1200, 1201},
 	} {
 		for want, v := range map[string]float64{"PASS": tc.met, "FAIL": tc.missed} {
-			got := verdicts(&report.Page{Results: tc.load.results(v)})
+			got := verdicts(&report.Page{Current: true, Results: tc.load.results(v)})
 			if len(got) != 1 || !strings.HasPrefix(got[0], want) {
 				t.Errorf("%v at %v: got %q, want one %s", tc.load, v, got, want)
 			}
+		}
+	}
+}
+
+func TestOnlyTargetsWithoutRedisAreJudgedOnAnotherRedis(t *testing.T) {
+	page := &report.Page{Redis: "Redis 7.0.15", Results: load{"w2", "4 goroutines", "pairs/s", "redislock"}.results(2)}
+	for _, c := range []string{"holdfast-mysql", "mysql-row"} {
+		page.Results = append(page.Results, work.Result{Workload: "w10", Shape: "1 goroutine", Contestant: c, Metrics: work.Metrics{"pairs/s": 1}})
+	}
+	want := []string{
+		"NOT JUDGED 4 names, pairs/s, × the best peer: 2.00 vs ≥ 0.9",
+		"PASS W10 pairs/s of 1 goroutine, × mysql-row: 1.00 vs ≥ 0.6",
+	}
+	if got := verdicts(page); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if text, row := page.Markdown("x.svg"), "| 2.00 | ≥ 0.9 | NOT JUDGED |"; !strings.Contains(text, row) {
+		t.Errorf("no row %q in\n%s", row, text)
+	}
+}
+
+func TestASecondServerIsShownAndDoesNotChangeTheVerdict(t *testing.T) {
+	four := load{"w2", "4 goroutines", "pairs/s", "redislock"}
+	page := report.Page{
+		Redis: "Redis 8.8.0", Current: true, Results: four.results(0.8),
+		Beside: &report.Page{Redis: "Redis 7.0.15", Results: four.results(2)},
+	}
+	text := page.Markdown("x.svg")
+	for _, want := range []string{
+		"| verdict | result on Redis 7.0.15 |",
+		"| 0.80 | ≥ 0.9 | FAIL | 2.00 |",
+		"FAIL 4 names, pairs/s, × the best peer: 0.80 vs ≥ 0.9 (2.00 on Redis 7.0.15)",
+		"4 goroutines, on Redis 8.8.0:",
+		"4 goroutines, on Redis 7.0.15:",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in\n%s", want, text)
 		}
 	}
 }

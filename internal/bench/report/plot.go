@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"html"
 	"math"
 	"slices"
 	"strings"
@@ -53,6 +54,7 @@ text { font: 12px system-ui, sans-serif; fill: #24292f }
 // Plot is the page's picture, in SVG.
 func (p *Page) Plot() string {
 	var b strings.Builder
+	fmt.Fprintf(&b, "<text x=\"%d\" y=\"18\">On %s</text>\n", gap, html.EscapeString(p.Redis))
 	height, row := gap, 0
 	for i, pn := range panels {
 		if i%2 == 0 {

@@ -16,6 +16,10 @@ import (
 type Page struct {
 	About   []string // machine, versions, command: a line each
 	Results []work.Result
+
+	Redis   string // the server of Results, such as "Redis 8.8.0"
+	Current bool   // whether that is the current Redis; targets on any other are not judged
+	Beside  *Page  // the results on a second server, which are only shown; may be nil
 }
 
 // series is one number of one contestant in one shape of a workload, over the

@@ -49,13 +49,26 @@ func (p *Page) table(t table) string {
 		if b.Len() == 0 {
 			fmt.Fprintf(&b, "\n## %s\n", t.title)
 		}
-		fmt.Fprintf(&b, "\n%s:\n\n| | %s | × %s | %s |\n|---|%s\n", strings.ToUpper(shape[:1])+shape[1:], t.columns[0], t.base,
-			strings.Join(t.columns[1:], " | "), strings.Repeat("---:|", len(t.columns)+1))
-		for _, c := range p.contestants(t.workload, shape) {
-			b.WriteString(p.row(t, shape, c))
+		b.WriteString(p.shapeTable(t, shape))
+		if p.Beside != nil && slices.Contains(p.Beside.shapes(t.workload), shape) {
+			b.WriteString(p.Beside.shapeTable(t, shape))
 		}
-		b.WriteString(p.failures(t.workload, shape))
 	}
+	return b.String()
+}
+
+func (p *Page) shapeTable(t table, shape string) string {
+	var b strings.Builder
+	caption := strings.ToUpper(shape[:1]) + shape[1:]
+	if work.OnRedis(t.workload) {
+		caption += ", on " + p.Redis
+	}
+	fmt.Fprintf(&b, "\n%s:\n\n| | %s | × %s | %s |\n|---|%s\n", caption, t.columns[0], t.base,
+		strings.Join(t.columns[1:], " | "), strings.Repeat("---:|", len(t.columns)+1))
+	for _, c := range p.contestants(t.workload, shape) {
+		b.WriteString(p.row(t, shape, c))
+	}
+	b.WriteString(p.failures(t.workload, shape))
 	return b.String()
 }
 

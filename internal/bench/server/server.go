@@ -74,15 +74,16 @@ func (s *Server) Left(name string) int {
 	return n
 }
 
-// Version is what bin says about itself, such as "7.0.15".
+// Version is what bin says about itself, such as "Redis 7.0.15" or "Valkey 9.1.0".
 func Version(bin string) (string, error) {
 	out, err := program(bin).Output("--version")
 	if err != nil {
 		return "", err
 	}
-	for word := range strings.FieldsSeq(out) {
+	words := strings.Fields(out)
+	for _, word := range words {
 		if v, ok := strings.CutPrefix(word, "v="); ok {
-			return v, nil
+			return words[0] + " " + v, nil
 		}
 	}
 	return strconv.Quote(out), nil

@@ -12,13 +12,16 @@ type Workload struct {
 	Load Load
 }
 
+// OnRedis reports whether the workload with this name measures locks in Redis.
+func OnRedis(workload string) bool { return !slices.Contains([]string{"w7", "w8", "w10"}, workload) }
+
 const ms = time.Millisecond
 
 // ours are those that hold the lock for long, or take turns, in W3.
 var ours = []string{"floor", "holdfast", "holdfast-fair"}
 
-// names are the shapes of W2 that have a target.
-var names = []Shape{{Goroutines: 4}, {Goroutines: 8}, {Goroutines: 16}, {Goroutines: 64}, {Goroutines: 256}}
+// judgedNames are the shapes of W2 that have a target.
+var judgedNames = []Shape{{Goroutines: 4}, {Goroutines: 8}, {Goroutines: 16}, {Goroutines: 64}, {Goroutines: 256}}
 
 var elsewhere = []Shape{{Goroutines: 1}, {Goroutines: 64}, {Goroutines: 64, One: true}}
 
@@ -51,7 +54,7 @@ var (
 func oneCaller() Workload { return Workload{"w1", W1, Load{Reps: 21, Dur: 100 * ms}} }
 
 func manyNames() Workload {
-	return Workload{"w2", W2, Load{Reps: 21, Dur: 100 * ms, Shapes: append([]Shape{{Goroutines: 1, Reps: 3}}, names...)}}
+	return Workload{"w2", W2, Load{Reps: 21, Dur: 100 * ms, Shapes: append([]Shape{{Goroutines: 1, Reps: 3}}, judgedNames...)}}
 }
 
 // Full is what takes half an hour on two cores.
@@ -114,7 +117,7 @@ func Quick() []Workload {
 func Turns() []Workload {
 	return []Workload{
 		{"w1", W1, Load{Reps: 120, Dur: 40 * ms}},
-		{"w2", W2, Load{Reps: 31, Dur: 100 * ms, Shapes: slices.Clone(names)}},
+		{"w2", W2, Load{Reps: 31, Dur: 100 * ms, Shapes: slices.Clone(judgedNames)}},
 		{"w3", W3, Load{Reps: 20, Dur: 200 * ms, Shapes: []Shape{{Goroutines: 64}, {Goroutines: 64, Hold: ms}}}},
 		{"w4", W4, Load{Reps: 16, Dur: 300 * ms, Shapes: []Shape{
 			{Processes: 4, Goroutines: 1, Reps: 24}, {Processes: 4, Goroutines: 8},
