@@ -57,7 +57,7 @@ func manyNames() Workload {
 	return Workload{"w2", W2, Load{Reps: 21, Dur: 100 * ms, Shapes: append([]Shape{{Goroutines: 1, Reps: 3}}, judgedNames...)}}
 }
 
-// Full is what takes half an hour on two cores.
+// Full is what takes about 35 minutes on two cores and one server.
 func Full() []Workload {
 	return []Workload{
 		oneCaller(),
@@ -85,7 +85,7 @@ func Full() []Workload {
 // QuickTTL keeps renewals and restart grace within the time of Quick.
 const QuickTTL = 3 * time.Second
 
-// Quick takes about nine minutes and has every shape that a bar is about.
+// Quick takes about nine minutes on one server and has every shape that a bar is about.
 func Quick() []Workload {
 	return []Workload{
 		oneCaller(),
