@@ -65,7 +65,7 @@ func (c *config) servers() (servers []redisServer, note string, err error) {
 	default:
 		return []redisServer{current, other}, "", nil
 	}
-	log.Print(note)
+	log.Print(note) //nolint:gosec // The paths in the note come from the environment of the user who reads it.
 	return servers, note, nil
 }
 
