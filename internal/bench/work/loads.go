@@ -99,7 +99,9 @@ func Quick() []Workload {
 			{Processes: 4, Goroutines: 1}, {Processes: 4, Goroutines: 4}, {Processes: 4, Goroutines: 8}, handOver,
 		}}},
 		{"w5", W5, Load{Reps: 1, Dur: 3 * time.Second, Shapes: []Shape{
-			{Leases: 1, TTL: time.Second, Dur: 6 * time.Second, Only: ours[:2]}, {Leases: 10_000},
+			{Leases: 1, TTL: time.Second, Dur: 6 * time.Second, Only: ours[:2]},
+			// With QuickTTL the default rueidislock may fall behind its renewals, and is only given up after a minute.
+			{Leases: 10_000, Only: []string{"floor", "redislock", "redsync", "rueidislock-1key", "holdfast"}},
 			{Leases: 100_000, TTL: 10 * time.Second, Dur: 12 * time.Second, Only: []string{"holdfast"}}, stalled, million,
 		}}},
 		{"w6", W6, Load{Reps: 5, Outages: 1, Dur: 500 * ms}},
