@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/list"
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -182,6 +183,21 @@ func (c *call) await() error {
 		}
 		g.mu.Unlock()
 	}
+}
+
+// over returns the error of a call whose wait is over. last is the store's last answer, or nil.
+func (c *call) over(last error) error {
+	if last == nil && !errors.Is(c.ctx.Err(), context.Canceled) {
+		last = c.guard.outage(c.name, c.began, nil)
+		if o := c.guard.renewer.Overload(); o != nil { // Its request was queued behind the renewals.
+			last = &overloadError{c.name, o}
+		}
+	}
+	last = c.told(last)
+	if c.ctx.Err() != nil {
+		return ended(c.ctx, c.name, last)
+	}
+	return last
 }
 
 func (c *call) wake() {

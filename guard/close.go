@@ -169,12 +169,6 @@ func (g *core) cancelWork() (names []string) {
 	return names
 }
 
-func (c *call) wasAborted() bool {
-	c.guard.mu.Lock()
-	defer c.guard.mu.Unlock()
-	return c.aborted != nil
-}
-
 // stopRenewing lets all leases expire. It returns the names of the work that still runs, and of the
 // releases that are not confirmed.
 func (g *core) stopRenewing() (running, pending []string) {

@@ -13,7 +13,7 @@ import (
 // core is what all Guards of one New share: the store, the lines of those who wait in
 // this process, and what is still to be given back.
 type core struct {
-	store                Store
+	store                contained
 	address              string // for error messages; may be empty
 	identity             any    // equal for cores that share a store
 	renewer              renew.Renewer

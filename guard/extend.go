@@ -53,7 +53,7 @@ func (g *Guard) describe(name string, at time.Time) Call {
 // A nil error says that the work was done, so a verb that has skipped it reports nothing.
 func ReportEnd(ctx context.Context, n Name, err error) {
 	if n.check() == nil {
-		enclosing(ctx).noteInner(n.guard.keyOf("ReportEnd", n.name), time.Now(), err)
+		n.noteInner(ctx, "ReportEnd", time.Now(), err)
 	}
 }
 
@@ -64,7 +64,7 @@ func LoadSaved(ctx context.Context, n Name) (Saved, error) {
 	}
 	began := time.Now()
 	saved, err := load(ctx, n)
-	enclosing(ctx).noteInner(n.guard.keyOf("Load", n.name), began, err)
+	n.noteInner(ctx, "Load", began, err)
 	return saved, err
 }
 

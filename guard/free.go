@@ -136,7 +136,9 @@ func (g *core) admit(ctx context.Context, r *Request, sent time.Time) (l Lease, 
 		g.latency.Store(int64(trip))
 	}
 	if err == nil && g.renewer.Overload() != nil { // The request was sent before the overload showed.
-		g.undo(l)
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.undoLocked(l, time.Now())
 		return Lease{}, ErrLost // This retires the owner, and the caller asks again with a new one.
 	}
 	return l, err
@@ -154,7 +156,9 @@ func (c *call) run(fn func(context.Context) error) (err error) {
 // error of the call.
 func (c *call) finish(workErr error) (err error) {
 	defer c.leave() // Close must not return before the observers have heard of the end.
-	c.stopLimit()
+	if c.limit != nil {
+		c.limit.Stop()
+	}
 	now, stood, renewed := c.term.Drop()
 	if alone, releaseErr := c.releaseAlone(now, stood); alone {
 		err = c.conclude(workErr, &c.lease, releaseErr)

@@ -39,7 +39,7 @@ func Holder(ctx context.Context, n Name) (s State, held bool, err error) {
 		holders, _, err = inspector.Inspect(ctx, n.name)
 		return err
 	})
-	enclosing(ctx).noteInner(n.guard.keyOf("Holder", n.name), began, err)
+	n.noteInner(ctx, "Holder", began, err)
 	if err != nil {
 		return State{}, false, err
 	}
@@ -78,7 +78,7 @@ func WatchHolder(ctx context.Context, n Name) iter.Seq2[State, error] {
 			case <-time.After(watchEvery):
 			case <-ctx.Done(): // Holder returns the cause.
 			case <-n.guard.closed:
-				enclosing(ctx).noteInner(n.guard.keyOf("Holder", n.name), time.Now(), ErrClosed)
+				n.noteInner(ctx, "Holder", time.Now(), ErrClosed)
 				yield(State{}, ErrClosed)
 				return
 			}

@@ -28,7 +28,6 @@ func Acquire(ctx context.Context, n Name) (*Lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.returned = true
 	l := &Lock{call: c}
 	l.over.Add(1)
 	return l, nil
@@ -76,7 +75,7 @@ func (l *Lock) Extend(ctx context.Context) error {
 	if l.call.term.Valid() {
 		began := time.Now()
 		if err := l.call.term.Renew(ctx); l.call.term.Valid() {
-			enclosing(ctx).noteInner(l.call.guard.keyOf("Extend", l.call.name), began, err)
+			Name{guard: l.call.guard, name: l.call.name}.noteInner(ctx, "Extend", began, err)
 			return err
 		}
 	}
@@ -93,8 +92,7 @@ func (l *Lock) Release() error {
 	}
 	if l.released.CompareAndSwap(false, true) {
 		defer l.over.Done()
-		l.err = l.call.finish(nil)
-		l.call.passOn() // The work's own result is unknown here.
+		l.err = l.call.finishBlindly()
 		return l.err
 	}
 	l.over.Wait()

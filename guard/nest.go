@@ -115,15 +115,6 @@ func (c *call) makeUp(key innerKey, began time.Time, by *call) {
 	}
 }
 
-// noteInner stores how a request inside c's work has ended. c may be nil.
-func (c *call) noteInner(key innerKey, began time.Time, err error) {
-	if err == nil {
-		c.makeUp(key, began, nil)
-	} else if cutShort(err) {
-		c.remember(key, trouble{err: err, at: time.Now()})
-	}
-}
-
 // troubles returns a copy of what c remembers. c may be nil.
 func (c *call) troubles() map[innerKey]trouble {
 	if c == nil || c.nest.Load() == nil {

@@ -130,9 +130,7 @@ func (r *runner) claim(ctx context.Context) error {
 	case ctx.Err() != nil:
 		err = ended(ctx, c.name, nil)
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	c.coolDown, c.lease.TTL = nil, max(c.lease.TTL, r.coolDown) // The release is retried for as long as the store may have it.
+	c.cancelCoolDown()
 	return err
 }
 
@@ -162,8 +160,7 @@ func (r *runner) execute(ctx context.Context, fn func(context.Context) error) (e
 func (r *runner) conclude(ctx context.Context, err error) {
 	c := r.call
 	r.run.Ended = r.earlier.storeTime(time.Now())
-	c.stopLimit()
-	valid, returned := c.term.Valid() && !c.wasAborted(), time.Now()
+	valid, returned := c.outlastedWork(), time.Now()
 	if r.result = err; err == nil && !valid {
 		err = c.lostError()
 	}

@@ -41,29 +41,16 @@ func (c *call) trace() string {
 	return traceOf(c.ctx)
 }
 
-// group is several calls that guard one piece of work.
-type group struct {
-	calls  map[string]*call // by name; set before the work begins
-	last   *call            // The work has its context; set before the work begins.
-	cancel func(error)      // ends the work when one of the leases is lost
-}
-
 // coolDown keeps a name taken beyond the work. Renewals cover one without a value, so that it
 // survives a crash.
 type coolDown struct {
 	from    renew.Moment
 	length  time.Duration
-	value   string            // what others are answered meanwhile
-	release func(Lease) error // replaces the ordinary release if it is set
+	value   string                       // what others are answered meanwhile
+	release func(Lease, *coolDown) error // replaces the ordinary release if it is set
 }
 
 func (d *coolDown) left() time.Duration { return max(0, d.length-d.from.Since()) }
-
-func (c *call) setCoolDown(d *coolDown) {
-	c.guard.mu.Lock()
-	defer c.guard.mu.Unlock()
-	c.coolDown = d
-}
 
 // patience is how long the store may take to answer, counted from c.began.
 func (c *call) patience() time.Duration {

@@ -46,7 +46,7 @@ func Remember[T any](ctx context.Context, n Name, keep time.Duration, fn func(co
 	// A waiter that polls has to look several times while the value is there.
 	c, err := acquire(ctx, n, n.waits(), &plan{poll: keep / 4, settles: func(s State) bool { return s.Value != "" }})
 	if held, ok := err.(*HeldError); ok && held.Value != "" { //nolint:errorlint // another one may be the cause with which ctx ended
-		enclosing(ctx).makeUp(n.guard.keyOf("", n.name), time.Now(), nil)
+		n.noteInner(ctx, "", time.Now(), nil)
 		return cached[T](held)
 	}
 	if err != nil {
@@ -82,13 +82,13 @@ func cached[T any](held *HeldError) (v T, err error) {
 }
 
 // publish releases l with its value. It returns nil only if the store is known to have the value.
-func (c *call) publish(l Lease) error {
+func (c *call) publish(l Lease, d *coolDown) error {
 	g := c.guard
 	ctx, cancel := outlasting(c.ctx, max(g.policy.releaseWithin, releaseIn))
 	defer cancel()
 	var last error
 	err := g.insist(ctx, c.name, func(ctx context.Context) error {
-		if l.Rest = c.coolDown.left().Truncate(time.Millisecond); l.Rest == 0 {
+		if l.Rest = d.left().Truncate(time.Millisecond); l.Rest == 0 {
 			return ErrLost
 		}
 		unsure := last != nil
@@ -97,7 +97,7 @@ func (c *call) publish(l Lease) error {
 		}
 		last = g.store.Release(ctx, l)
 		if unsure && errors.Is(last, ErrLost) {
-			return g.confirmValue(ctx, l)
+			return c.confirmValue(ctx, l)
 		}
 		return last
 	})
@@ -105,9 +105,7 @@ func (c *call) publish(l Lease) error {
 		return nil
 	}
 	if last == nil || !released(last) {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		g.undoLocked(l, time.Now())
+		c.undo(l)
 	}
 	if lost, ok := err.(*LostError); ok { //nolint:errorlint // another one may be the cause with which ctx ended
 		return lost
@@ -116,9 +114,9 @@ func (c *call) publish(l Lease) error {
 }
 
 // confirmValue finds out whether a release that was not answered has stored the value of l.
-func (g *core) confirmValue(ctx context.Context, l Lease) error {
+func (c *call) confirmValue(ctx context.Context, l Lease) error {
 	r := Request{Name: l.Name, Owner: newOwner(), TTL: l.TTL, Label: l.Label}
-	probe, err := g.store.Acquire(ctx, r)
+	probe, err := c.guard.store.Acquire(ctx, r)
 	if held, ok := errors.AsType[*HeldError](err); ok {
 		if held.Value != l.Value {
 			return ErrLost
@@ -130,8 +128,6 @@ func (g *core) confirmValue(ctx context.Context, l Lease) error {
 	} else {
 		probe = Lease{Request: r}
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.undoLocked(probe, time.Now())
+	c.undo(probe)
 	return err
 }

@@ -62,7 +62,7 @@ func load(ctx context.Context, n Name) (saved Saved, err error) {
 		l = c.currentLease()
 	}
 	if saved, err = n.guard.read(ctx, n.name, l); err == nil && live {
-		c.noteValue(saved.Value)
+		c.noteValue(runs.IsRecord(saved.Value))
 	}
 	return saved, err
 }
@@ -97,7 +97,7 @@ func write(ctx context.Context, n Name, text string, keep time.Duration) error {
 	if err == nil {
 		err = c.save(ctx, text, keep)
 	}
-	enclosing(ctx).noteInner(n.guard.keyOf("Save", n.name), began, err)
+	n.noteInner(ctx, "Save", began, err)
 	return err
 }
 
@@ -107,35 +107,19 @@ func (c *call) protectRecord(ctx context.Context) error {
 	if runs.IsKeeper(ctx) {
 		return nil
 	}
-	c.guard.mu.Lock()
-	var found writes
-	if c.writes != nil {
-		found = *c.writes
-	}
-	c.guard.mu.Unlock()
-	if !found.loaded {
+	loaded, record := c.valueRead()
+	if !loaded {
 		saved, err := c.guard.read(ctx, c.name, Lease{Request: Request{Name: c.name}})
 		if err != nil {
 			return err
 		}
-		found.record = c.noteValue(saved.Value)
+		record = runs.IsRecord(saved.Value)
+		c.noteValue(record)
 	}
-	if found.record {
+	if record {
 		return invalid("a job or OncePer has its record beside %q; save under another name, or free this one with job.Forget", c.name)
 	}
 	return nil
-}
-
-// noteValue keeps and returns whether the value that c's holder has read is a record of runs.
-func (c *call) noteValue(value string) (record bool) {
-	record = runs.IsRecord(value)
-	c.guard.mu.Lock()
-	defer c.guard.mu.Unlock()
-	if c.writes == nil {
-		c.writes = &writes{}
-	}
-	c.writes.loaded, c.writes.record = true, record
-	return record
 }
 
 // save writes under c's lease, and repeats the request with the same version until it is answered.
@@ -185,54 +169,13 @@ func (c *call) confirmLoss(ctx context.Context, saver Saver, lost error) error {
 	case err != nil:
 		return err
 	}
-	_, outermost := c.guard.store.(contained).Store.(Saver)
+	_, outermost := c.guard.store.Store.(Saver)
 	if below, ok := saver.(Store); ok && !outermost && !c.guard.hasSaved.Load() {
 		if _, err := below.Renew(ctx, c.currentLease()); errors.Is(err, ErrLost) {
 			return errRenamed
 		}
 	}
 	return errStaleRead
-}
-
-// writes is the state of a call that has loaded or saved a value. Guard.mu protects it.
-type writes struct {
-	last        Version
-	unconfirmed int // While there are any, no other call may get the lease and with it the owner.
-
-	loaded, record bool // The value was read, and is the record of a job or of OncePer.
-}
-
-// beginWrite returns a version above both the given one and all that c has used.
-func (c *call) beginWrite(above Version) (Version, error) {
-	c.guard.mu.Lock()
-	defer c.guard.mu.Unlock()
-	if c.done {
-		return Version{}, c.lostError()
-	}
-	if c.writes == nil {
-		c.writes = &writes{}
-	}
-	w := c.writes
-	if above.Compare(w.last) > 0 {
-		w.last = above
-	}
-	w.last.Count++
-	w.unconfirmed++
-	return w.last, nil
-}
-
-// endWrite notes an answer, and reports whether the stored version is one of c's.
-func (c *call) endWrite(stored Version) bool {
-	c.guard.mu.Lock()
-	defer c.guard.mu.Unlock()
-	c.writes.unconfirmed--
-	return stored.Compare(c.writes.last) <= 0
-}
-
-func (c *call) currentLease() Lease {
-	c.guard.mu.Lock()
-	defer c.guard.mu.Unlock()
-	return c.lease
 }
 
 var (

@@ -23,13 +23,6 @@ type undo struct {
 	until time.Time // then it is over by itself
 }
 
-// undo gives l back in the background.
-func (g *core) undo(l Lease) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.undoLocked(l, time.Now())
-}
-
 // undoLocked gives l back in the background, as was first tried at since. With l.Token
 // 0 it abandons the owner.
 func (g *core) undoLocked(l Lease, since time.Time) {
