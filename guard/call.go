@@ -31,10 +31,9 @@ type call struct {
 
 	work   context.Context // of the work, and before that of the request for the lease
 	cancel context.CancelCauseFunc
-	fenced atomic.Value // It is work with the fencing grant, once the work has asked for that.
-	owner  string       // It is that of the first request, and then that of the lease.
-	flight flight       // It is the first request for the lease, and later the first one to release it.
-	limit  *time.Timer  // of MaxHold
+	fenced atomic.Pointer[context.Context] // It is work with the fencing grant, once the work has asked for that.
+	owner  string                          // It is that of the first request, and then that of the lease.
+	limit  *time.Timer                     // of MaxHold
 
 	has      bool // it has its lease, and somebody to give it back
 	returned bool // the work has returned
@@ -46,14 +45,16 @@ type call struct {
 	done     bool // The lease is being given back, and renewals no longer change it.
 	again    bool // the lease was lost before the work could begin
 	stale    bool // a storage refused the token
+	behind   bool // The lease is given back after the call has returned.
 	attempts int32
 	slot     int32 // in core.working, from 1
 	nth      int32 // holder of the grant in this process, from 0
 
-	line  *line         // It is nil while c is in core.alone.
-	place *list.Element // in the line; nil unless it waits
-	turn  chan struct{} // has room for one: the wait is over
-	err   error         // why it ended without a lease
+	flight flight
+	line   *line         // It is nil while c is in core.alone.
+	place  *list.Element // in the line; nil unless it waits
+	turn   chan struct{} // has room for one: the wait is over
+	err    error         // why it ended without a lease
 
 	coolDown *coolDown // nil for none
 	writes   *writes   // nil before the first one

@@ -97,8 +97,7 @@ func (c *call) ask(asked renew.Moment) (err error) {
 		ctx = &limited{ctx, deadline}
 	}
 	c.attempts++
-	c.flight = flight{deadline: deadline, cancel: c.cancel}
-	g.watch(&c.flight, asked.Time)
+	g.watch(c, deadline, asked.Time)
 	var lease Lease
 	g.unlocked(func() {
 		r.Owner = newOwner()
@@ -106,7 +105,7 @@ func (c *call) ask(asked renew.Moment) (err error) {
 		lease, err = g.admit(ctx, &r, asked.Time)
 	})
 	term, now := renew.Term{Asked: asked, Until: lease.Until}, renew.Now()
-	if err != nil || !g.unwatch(&c.flight) || c.line != nil || lease.Places > 0 || term.Over(now) || c.barred() || c.ctx.Err() != nil {
+	if err != nil || !g.unwatch(c) || c.line != nil || lease.Places > 0 || term.Over(now) || c.barred() || c.ctx.Err() != nil {
 		return c.settleFirst(ctx, r, grant{lease, term, r.Label}, err)
 	}
 	c.accept(&lease)
@@ -183,12 +182,12 @@ func (c *call) releaseAlone(now time.Time, stood bool) (alone bool, err error) {
 	c.end(now)
 	err = errExited
 	defer func() { c.vacate(&c.lease, now, err) }()
-	return true, c.release(c.ctx, &c.lease, now, now)
+	return true, c.release(&c.lease, now, now)
 }
 
-// release ends l at the store, within the policy's limit from began on. Requests get the values of ctx,
-// but do not end with it. Guard.mu is held, except while it waits.
-func (c *call) release(ctx context.Context, l *Lease, began, now time.Time) (err error) {
+// release ends l at the store, within the policy's limit from began on. Guard.mu is held, except
+// while it waits.
+func (c *call) release(l *Lease, began, now time.Time) (err error) {
 	g := c.guard
 	if admitted := g.releasing.Enter(); !admitted {
 		g.unlocked(func() { admitted = g.releasing.Await(context.Background(), began.Add(c.releaseLimit(l, began))) })
@@ -197,15 +196,14 @@ func (c *call) release(ctx context.Context, l *Lease, began, now time.Time) (err
 		}
 	}
 	var trip time.Duration
-	defer func() { g.releasing.Leave(trip, l.TTL, trip == 0 && c.answerWithin(l, began, time.Now()) <= 0) }()
-	c.flight = flight{deadline: now.Add(c.answerWithin(l, began, now)), values: ctx, done: make(chan struct{})}
-	g.watch(&c.flight, now)
-	g.unlocked(func() { err = g.store.Release(&c.flight, l.restingSince(began)) })
-	g.unwatch(&c.flight)
+	defer func() { g.releasing.Leave(trip, l.TTL, err != nil && c.answerWithin(l, began, time.Now()) <= 0) }()
+	g.watch(c, now.Add(c.answerWithin(l, began, now)), now)
+	g.unlocked(func() { err = g.store.Release((*releasing)(c), l.restingSince(began)) })
+	g.unwatch(c)
 	if !released(err) {
-		g.unlocked(func() { now, err = c.releaseAgain(ctx, l, began, err) })
+		g.unlocked(func() { now, err = c.releaseAgain(l, began, err) })
 	}
-	if err == nil {
+	if err == nil && g.releasing.Full() { // The gate needs round trips only in a burst.
 		trip = max(time.Since(now), 1)
 	}
 	return err

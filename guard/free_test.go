@@ -2,12 +2,21 @@ package guard_test
 
 import (
 	"context"
+	"errors"
+	"math"
+	"math/rand/v2"
+	"strconv"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
 )
 
 // idleStore grants every request, and neither reads the clock nor allocates.
@@ -32,4 +41,171 @@ func BenchmarkFreeLock(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
+}
+
+func TestAFreeLockAllocatesAtMostFiveTimes(t *testing.T) {
+	g, err := guard.New(newIdleStore())
+	require.NoError(t, err)
+	name, least := g.Name("x"), math.Inf(1)
+	for range 20 { // Other tests may have left goroutines that allocate.
+		least = min(least, testing.AllocsPerRun(10, func() { err = errors.Join(err, guard.Do(context.Background(), name, nothing)) }))
+	}
+	require.NoError(t, err)
+	assert.LessOrEqual(t, least, 5.0)
+}
+
+// stalling is a store that answers one verb only when its context ends, and hands over that context.
+type stalling struct {
+	guard.Store
+	verb string
+	seen func(context.Context)
+}
+
+func (s stalling) stall(ctx context.Context) error {
+	s.seen(ctx)
+	<-ctx.Done()
+	return context.Cause(ctx)
+}
+
+func (s stalling) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
+	if s.verb == "acquire" {
+		return guard.Lease{}, s.stall(ctx)
+	}
+	return s.Store.Acquire(ctx, r)
+}
+
+func (s stalling) Release(ctx context.Context, l guard.Lease) error {
+	if s.verb == "release" && ctx.Value(callerKey{}) != nil {
+		return s.stall(ctx)
+	}
+	return s.Store.Release(ctx, l)
+}
+
+type callerKey struct{}
+
+// One timer serves all requests, whose limits come in any order.
+func TestEachSilentRequestEndsAtItsOwnLimit(t *testing.T) {
+	for _, verb := range []string{"acquire", "release"} {
+		synctest.Test(t, func(t *testing.T) {
+			g, err := guard.New(stalling{memstore.New(), verb, func(context.Context) {}})
+			require.NoError(t, err)
+			random, ctx := rand.New(rand.NewPCG(1, 2)), context.WithValue(t.Context(), callerKey{}, true)
+			var calls sync.WaitGroup
+			for i := range 200 {
+				delay, limit := time.Duration(random.Int64N(int64(time.Second))), time.Millisecond+time.Duration(random.Int64N(int64(time.Second/3)))
+				calls.Go(func() {
+					time.Sleep(delay)
+					began := time.Now()
+					err := guard.Do(ctx, g.With(guard.ReleaseWithin(limit)).Name(strconv.Itoa(i)).Wait(limit), nothing)
+					assert.Equal(t, limit, time.Since(began), verb)
+					assert.Equal(t, verb == "acquire", errors.Is(err, guard.ErrUnavailable), "%s: %v", verb, err)
+				})
+			}
+			calls.Wait()
+			require.NoError(t, g.Close(t.Context()))
+		})
+	}
+}
+
+// Clients and layers read a request's deadline, derive contexts from it, and tell a timeout from a cancellation.
+func TestARequestWithoutATimerHasAnOrdinaryDeadline(t *testing.T) {
+	for verb, limit := range map[string]time.Duration{"acquire": time.Second, "release": time.Second / 2} {
+		synctest.Test(t, func(t *testing.T) {
+			var request, derived context.Context
+			g, err := guard.New(stalling{memstore.New(), verb, func(ctx context.Context) {
+				if request == nil {
+					var stop context.CancelFunc
+					request = ctx
+					derived, stop = context.WithTimeout(ctx, time.Hour)
+					t.Cleanup(stop)
+					assert.NoError(t, ctx.Err(), verb)
+				}
+			}})
+			require.NoError(t, err)
+			ctx, cancel := context.WithCancelCause(context.WithValue(t.Context(), callerKey{}, "caller"))
+			defer cancel(nil)
+			began := time.Now()
+			_, _ = guard.Try(ctx, g.Name("x"), func(context.Context) error { cancel(errors.New("the caller has left")); return nil })
+			synctest.Wait()
+			for _, ctx := range []context.Context{request, derived} {
+				deadline, _ := ctx.Deadline()
+				assert.Equal(t, limit, deadline.Sub(began), verb)
+				assert.Equal(t, context.DeadlineExceeded, ctx.Err(), verb)
+				assert.Equal(t, context.DeadlineExceeded, context.Cause(ctx), verb)
+				assert.Equal(t, "caller", ctx.Value(callerKey{}), verb)
+			}
+			require.NoError(t, g.Close(t.Context()))
+		})
+	}
+}
+
+// stepping is a store that calls step during each request.
+type stepping struct {
+	guard.Store
+	step func(string)
+}
+
+func (s stepping) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
+	s.step("asking")
+	return s.Store.Acquire(ctx, r)
+}
+
+func (s stepping) Release(ctx context.Context, l guard.Lease) error {
+	s.step("releasing")
+	return s.Store.Release(ctx, l)
+}
+
+func TestANameGetsAQueueOnlyWhenASecondCallerComes(t *testing.T) {
+	for _, arrival := range []string{"never", "asking", "working", "releasing"} {
+		synctest.Test(t, func(t *testing.T) {
+			var g *guard.Guard
+			var second sync.WaitGroup
+			var order []string
+			arrived := false
+			step := func(now string) {
+				if arrived {
+					return
+				}
+				assert.Zero(t, guard.Queues(g), "%s, %s", arrival, now)
+				if now == arrival {
+					arrived = true
+					second.Go(func() {
+						assert.NoError(t, guard.Do(t.Context(), g.Name("x"), func(context.Context) error { order = append(order, "second"); return nil }))
+					})
+					synctest.Wait()
+					assert.Equal(t, 1, guard.Queues(g), arrival)
+				}
+			}
+			g, err := guard.New(stepping{memstore.New(), step})
+			require.NoError(t, err)
+			began := time.Now()
+			require.NoError(t, guard.Do(t.Context(), g.Name("x"), func(context.Context) error {
+				step("working")
+				order = append(order, "first")
+				return nil
+			}))
+			second.Wait()
+			if arrival != "never" {
+				assert.Equal(t, []string{"first", "second"}, order, arrival)
+			}
+			assert.Zero(t, time.Since(began), arrival)
+			assert.Zero(t, guard.Queues(g), arrival)
+			require.NoError(t, g.Close(t.Context()))
+		})
+	}
+}
+
+func TestGoroutinesOfOneWorkShareItsGrant(t *testing.T) {
+	g, err := guard.New(memstore.New())
+	require.NoError(t, err)
+	lock, err := guard.Acquire(t.Context(), g.Name("x"))
+	require.NoError(t, err)
+	var readers sync.WaitGroup
+	for range 8 {
+		readers.Go(func() { assert.Equal(t, lock.Token(), fence.From(lock.Context())) })
+	}
+	readers.Wait()
+	ctx := lock.Context()
+	assert.Zero(t, testing.AllocsPerRun(100, func() { fence.From(ctx) }), "the grant is built once")
+	require.NoError(t, lock.Release())
 }

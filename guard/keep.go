@@ -132,9 +132,9 @@ func (g *core) noteRun(name string, r run) {
 //
 // An answer may come so late that others have had the name meanwhile. It keeps nothing, since
 // the first third of the new term is over by then. Guard.mu is held, except during the request.
-func (c *call) renewToKeep(ctx context.Context, lease Lease, now time.Time) (kept, handedOn bool) {
+func (c *call) renewToKeep(lease Lease, now time.Time) (kept, handedOn bool) {
 	g, l := c.guard, c.line
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.answerWithin(&lease, now, time.Now()))
+	ctx, cancel := context.WithTimeout(c.values(), c.answerWithin(&lease, now, time.Now()))
 	defer cancel()
 	lease.TTL, lease.Token = min(lease.TTL, KeptTTL), c.token()+KeptTokens
 	asked := renew.Now()
@@ -209,12 +209,12 @@ func (l *line) look(k *keeping, asked bool) time.Duration {
 // letGo releases a kept lease that nobody uses. Calls that come meanwhile wait for that.
 func (l *line) letGo() {
 	last := l.holder
-	last.ended = time.Since(last.began) // when the release begins
+	last.behind, last.ended = true, time.Since(last.began) // when the release begins
 	lease := last.lease
 	lease.Waiters = l.kept.wanted
 	l.forget()
 	l.core.backgroundLocked(func() { // the calls have returned: only observers can hear of a loss
-		_, _ = last.judgeRelease(&lease, last.giveBack(context.Background(), &lease, time.Now(), false))
+		_, _ = last.judgeRelease(&lease, last.giveBack(&lease, time.Now(), false))
 	})
 }
 

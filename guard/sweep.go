@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,31 +17,31 @@ type sweep struct {
 	next    time.Time // The timer fires then. It is zero if the timer is stopped.
 }
 
-// flight is a request that waits for its answer. An acquisition ends through cancel. For a release
-// the flight is itself the context, which behaves like one of context.WithDeadline.
+// flight is a call's first request for the lease, and later its first one to release it.
 type flight struct {
 	deadline      time.Time
-	cancel        context.CancelCauseFunc
-	values        context.Context
-	done          chan struct{}
+	done          atomic.Value // It is the channel of [releasing], once somebody needs one.
 	index         int32
 	watched, late bool
 }
 
-func (g *core) watch(f *flight, now time.Time) {
-	heap.Push(&g.flights, f)
-	if g.next.IsZero() || f.deadline.Before(g.next) {
-		g.sweepAt(f.deadline, now)
+func (g *core) watch(c *call, deadline, now time.Time) {
+	c.flight = flight{deadline: deadline}
+	heap.Push(&g.flights, c)
+	if g.next.IsZero() || deadline.Before(g.next) {
+		g.sweepAt(deadline, now)
 	}
 }
 
-// unwatch reports whether f was answered in time. It may be called again.
-func (g *core) unwatch(f *flight) bool {
+// unwatch reports whether c's request was answered in time. It may be called again.
+func (g *core) unwatch(c *call) bool {
+	f := &c.flight
 	if f.watched {
-		if heap.Remove(&g.flights, int(f.index)); f.done != nil {
-			close(f.done)
+		heap.Remove(&g.flights, int(f.index))
+		if c.done && !f.done.CompareAndSwap(nil, closedChannel) {
+			close(f.done.Load().(chan struct{}))
 		} else if f.late {
-			f.cancel(errSilent)
+			c.cancel(errSilent)
 		}
 	}
 	return !f.late
@@ -54,51 +55,62 @@ func (g *core) sweepAt(next, now time.Time) {
 	g.timer = time.AfterFunc(next.Sub(now), func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		now := time.Now()
-		for len(g.flights) > 0 && !now.Before(g.flights[0].deadline) {
-			g.flights[0].late = true
+		for now := time.Now(); len(g.flights) > 0 && !now.Before(g.flights[0].flight.deadline); {
+			g.flights[0].flight.late = true
 			g.unwatch(g.flights[0])
 		}
 		if g.next = (time.Time{}); len(g.flights) > 0 {
-			g.sweepAt(g.flights[0].deadline, time.Now())
+			g.sweepAt(g.flights[0].flight.deadline, time.Now())
 		}
 	})
 }
 
 // flights is a heap by deadline.
-type flights []*flight
+type flights []*call
 
 func (h *flights) Len() int           { return len(*h) }
-func (h *flights) Less(i, j int) bool { return (*h)[i].deadline.Before((*h)[j].deadline) }
+func (h *flights) Less(i, j int) bool { return (*h)[i].flight.deadline.Before((*h)[j].flight.deadline) }
 func (h *flights) Swap(i, j int) {
 	a := *h
 	a[i], a[j] = a[j], a[i]
-	a[i].index, a[j].index = a[j].index, a[i].index
+	a[i].flight.index, a[j].flight.index = a[j].flight.index, a[i].flight.index
 }
 
 func (h *flights) Push(x any) {
-	f := x.(*flight)
-	f.index, f.watched, *h = int32(len(*h)), true, append(*h, f)
+	c := x.(*call)
+	c.flight.index, c.flight.watched, *h = int32(len(*h)), true, append(*h, c)
 }
 
 func (h *flights) Pop() any {
 	last := len(*h) - 1
-	(*h)[last].watched = false
+	(*h)[last].flight.watched = false
 	(*h)[last], *h = nil, (*h)[:last]
 	return nil
 }
 
-func (f *flight) Deadline() (time.Time, bool) { return f.deadline, true }
-func (f *flight) Done() <-chan struct{}       { return f.done }
-func (f *flight) Value(key any) any           { return context.WithoutCancel(f.values).Value(key) }
+// releasing is a call as the context of its first release. It behaves like one of context.WithDeadline.
+type releasing call
 
-func (f *flight) Err() error {
+var closedChannel = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
+
+func (r *releasing) Deadline() (time.Time, bool) { return r.flight.deadline, true }
+func (r *releasing) Value(key any) any           { return (*call)(r).values().Value(key) }
+
+func (r *releasing) Done() <-chan struct{} {
+	if r.flight.done.Load() == nil {
+		r.flight.done.CompareAndSwap(nil, make(chan struct{}))
+	}
+	return r.flight.done.Load().(chan struct{})
+}
+
+func (r *releasing) Err() error {
+	done, _ := r.flight.done.Load().(chan struct{})
 	select {
-	case <-f.done:
+	case <-done:
 	default:
 		return nil
 	}
-	if f.late {
+	if r.flight.late {
 		return context.DeadlineExceeded
 	}
 	return context.Canceled

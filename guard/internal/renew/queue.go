@@ -42,11 +42,11 @@ func (r *Renewer) arm(now Moment) {
 	default:
 		return
 	}
-	if check := now.Add(sleepCheck); canSleep && check.Before(next) {
-		next = check
-	}
 	if !r.rings.IsZero() && !next.Before(r.rings) {
 		return
+	}
+	if check := now.Add(sleepCheck); canSleep && check.Before(next) {
+		next = check
 	}
 	r.rings = next
 	if r.timer == nil {
