@@ -20,8 +20,8 @@ func Gather(s *Store) (waiting func() int, send func()) { return s.lanes.Gather(
 // BreakPublish makes the scripts fail to publish, as on a managed Cluster, until undo.
 func BreakPublish() (undo func()) {
 	enter, exit := enterScript, exitScript
-	line := strings.Replace(lineLua, "'PUBLISH'", "'NO SUCH COMMAND'", 1)
-	enterScript, exitScript = lane.NewScript(false, line+enterLua, 5, 8), lane.NewScript(false, line+exitLua, 5, 5)
+	line := strings.Replace(lua("line"), "'PUBLISH'", "'NO SUCH COMMAND'", 1)
+	enterScript, exitScript = lane.NewScript(false, line+lua("enter"), 5, 8), lane.NewScript(false, line+lua("exit"), 5, 5)
 	return func() { enterScript, exitScript = enter, exit }
 }
 

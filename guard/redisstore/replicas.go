@@ -88,7 +88,7 @@ func (e *engine) awaitReplicas() error {
 	// The other scripts write whenever they grant or renew.
 	e.writing = map[*lane.Script]*lane.Script{}
 	for _, s := range []*lane.Script{cmp.Or(e.claim.enter, enterScript), cmp.Or(e.claim.exit, exitScript), saveScript, loadScript} {
-		e.writing[s] = s.Wrap("local function run()\n", "end\n"+confirmLua)
+		e.writing[s] = s.Wrap("local function run()\n", "end\n"+lua("confirm"))
 	}
 	return nil
 }
