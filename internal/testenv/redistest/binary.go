@@ -19,6 +19,31 @@ func program() proc.Program {
 	return proc.Find(cmp.Or(os.Getenv(EnvServer), "redis-server"), howToInstall)
 }
 
+// Kind selects a server binary. The zero Kind is [Binary].
+type Kind int
+
+// These kinds do not depend on [EnvServer].
+const (
+	CurrentRedis Kind = iota + 1 // .ci/setup redis-current installs it.
+	Valkey                       // .ci/setup valkey installs it.
+)
+
+func (k Kind) program() proc.Program {
+	switch k {
+	case CurrentRedis:
+		return proc.Cached("redis-server", "redis-current")
+	case Valkey:
+		return proc.Cached("valkey-server", "valkey")
+	}
+	return program()
+}
+
+// Start is [Start] for a server of this kind.
+func (k Kind) Start(t testing.TB, args ...string) *Server {
+	t.Helper()
+	return startAll(t, 1, setup{kind: k, args: args})[0]
+}
+
 // Binary returns the path of the redis-server to start. See [proc.Check] for what happens without one.
 func Binary(t testing.TB) string {
 	t.Helper()

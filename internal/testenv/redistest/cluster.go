@@ -39,7 +39,13 @@ type Masters []*Server
 // every one of them finds it in order. Redis itself takes 2 s for that.
 func Cluster(t testing.TB, args ...string) Masters {
 	t.Helper()
-	m, _ := cluster(t, 0, args)
+	return Kind(0).Cluster(t, args...)
+}
+
+// Cluster is [Cluster] with servers of this kind.
+func (k Kind) Cluster(t testing.TB, args ...string) Masters {
+	t.Helper()
+	m, _ := k.cluster(t, 0, args)
 	return m
 }
 
@@ -54,7 +60,7 @@ func ClusterWithReplicas(t testing.TB, args ...string) (Masters, []*Server) {
 // Those of master i are replicas[i*n : (i+1)*n].
 func ReplicatedCluster(t testing.TB, n int, args ...string) (m Masters, replicas []*Server) {
 	t.Helper()
-	m, replicas = cluster(t, n*clusterMasters, args)
+	m, replicas = Kind(0).cluster(t, n*clusterMasters, args)
 	for i, s := range replicas {
 		s.await(m[i/n].id(), "CLUSTER", "NODES") // A node counts as known before its handshake is over.
 		s.must("CLUSTER", "REPLICATE", m[i/n].id())
@@ -68,9 +74,9 @@ func ReplicatedCluster(t testing.TB, n int, args ...string) (m Masters, replicas
 	return m, replicas
 }
 
-func cluster(t testing.TB, spare int, args []string) (Masters, []*Server) {
+func (k Kind) cluster(t testing.TB, spare int, args []string) (Masters, []*Server) {
 	t.Helper()
-	all := startAll(t, clusterMasters+spare, setup{bus: true, args: append([]string{"--cluster-enabled", "yes"}, args...)})
+	all := startAll(t, clusterMasters+spare, setup{kind: k, bus: true, args: append([]string{"--cluster-enabled", "yes"}, args...)})
 	m := Masters(all[:clusterMasters])
 	for i, s := range m {
 		slots := []string{"CLUSTER", "ADDSLOTS"}

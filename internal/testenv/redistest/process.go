@@ -12,6 +12,7 @@ import (
 
 // setup is what a server is started with.
 type setup struct {
+	kind  Kind
 	args  []string
 	bus   bool           // it needs a port for a Cluster's bus too
 	watch string         // what a Sentinel watches; empty for any other server
@@ -22,7 +23,7 @@ type setup struct {
 const watchFile = "sentinel.conf"
 
 func (like setup) spec() proc.Spec {
-	spec := proc.Spec{Program: program(), Args: like.commandLine, Bus: like.bus, Ready: "Ready to accept connections"}
+	spec := proc.Spec{Program: like.kind.program(), Args: like.commandLine, Bus: like.bus, Ready: "Ready to accept connections"}
 	if !slices.Contains(like.args, "--save") && !slices.Contains(like.args, "--appendonly") {
 		spec.Stale = []string{"dump.rdb"} // A replica leaves the snapshot it was sent, and would load it again.
 	}
