@@ -47,7 +47,8 @@ func TestAContendedNameCostsTwoRoundTripsAgain(t *testing.T) {
 				for range n {
 					require.NoError(t, guard.Do(t.Context(), stranger.Name("x"), nothing))
 				}
-				calls := p.Commands()["evalsha"]
+				sent := p.Commands()
+				calls := sent["evalsha"] + sent["delex"] + sent["delifeq"]
 				t.Logf("%d calls for %d locks after %v", calls, n, age)
 				assert.LessOrEqual(t, calls, int64(2.05*n), "after %v", age)
 			}

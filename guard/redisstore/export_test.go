@@ -30,3 +30,15 @@ func AwaitReplicasFor(s *Store, limit time.Duration) { s.lanes.AwaitReplicas(s.r
 
 // PingAfter changes how long a subscription may be silent. The store must not have been used yet.
 func PingAfter(s *Store, d time.Duration) { s.wakes.pingAfter = d }
+
+// Age makes what s knows about the native release of its nodes older by d.
+func Age(s *Store, d time.Duration) {
+	for node, known := range s.natives.Range {
+		n := known.(native)
+		n.askAt = n.askAt.Add(-d)
+		s.natives.Store(node, n)
+	}
+}
+
+// ReleaseByScript keeps a store on a single server from using a native release.
+func ReleaseByScript(s *Store) { s.natives.Store("", native{askAt: time.Now().Add(time.Hour)}) }

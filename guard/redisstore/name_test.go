@@ -110,17 +110,21 @@ func (h *hook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Process
 
 func (h *hook) take(cmd redis.Cmder) {
 	args := cmd.Args()
-	if name := cmd.Name(); name != "evalsha" && name != "eval" {
+	first, n := 1, 1 // the position and the number of keys
+	switch cmd.Name() {
+	case "evalsha", "eval":
+		first, n = 3, args[2].(int)
+	case "delex", "delifeq":
+	default:
 		return
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.calls++
-	n, _ := args[2].(int)
-	for _, k := range args[3 : 3+n] {
+	for _, k := range args[first : first+n] {
 		h.keys[fmt.Sprint(k)] = true
 	}
-	for _, a := range args[3+n:] {
+	for _, a := range args[first+n:] {
 		if text := fmt.Sprint(a); strings.Contains(text, "lock:wake:") {
 			h.channels[text] = true
 		}

@@ -149,7 +149,9 @@ func TestProxyThatLosesTheAnswerToAReleaseLosesNoLock(t *testing.T) {
 		}
 		return text, err
 	}))
-	g, err := guard.New(busyStore(t, p, redisstore.OneServer()), guard.TTL(time.Minute))
+	store := busyStore(t, p, redisstore.OneServer())
+	redisstore.ReleaseByScript(store)
+	g, err := guard.New(store, guard.TTL(time.Minute))
 	require.NoError(t, err)
 	for range 3 {
 		countdown.Store(6)

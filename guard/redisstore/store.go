@@ -218,10 +218,7 @@ func (s *Store) release(ctx context.Context, l guard.Lease) error {
 	}
 	late, resent := l.Token == 0 || s.late.Has(l.Owner), false
 	if !late && l.Rest == 0 && l.Places == 0 && !l.Waiters && !s.hot.Has(l.Name) {
-		q := s.lanes.Get(releaseScript)
-		s.putKeys(q, 1, l.Name, l.Owner)
-		q.Put("-", l.Owner, "|")
-		res, err := s.call(ctx, &s.access.release, l.Name, q)
+		res, err := s.releasePlain(ctx, &l)
 		if err != nil || res.answer.kind == 'D' {
 			return err
 		}

@@ -20,13 +20,17 @@ func TestAnUncontendedCallIsTwoRoundTrips(t *testing.T) {
 	p := redistest.NewProxy(t, s.Addr())
 	g := newGuard(t, p.Client(t, redistest.Unhurried))
 	require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
+	sent, run := map[string]int64{"evalsha": 200}, map[string]int64{"evalsha": 200, "get": 100, "time": 100, "set": 200, "del": 100}
+	if release := nativeCommand(t, s); release != "" {
+		sent, run = map[string]int64{"evalsha": 100, release: 100}, map[string]int64{"evalsha": 100, release: 100, "time": 100, "set": 200}
+	}
 	p.ResetCommands()
 	s.ResetStats()
 	for range 100 {
 		require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
 	}
-	assert.Equal(t, map[string]int64{"evalsha": 200}, p.Commands())
-	assert.Equal(t, map[string]int64{"evalsha": 200, "get": 100, "time": 100, "set": 200, "del": 100}, s.CommandStats())
+	assert.Equal(t, sent, p.Commands())
+	assert.Equal(t, run, s.CommandStats())
 }
 
 // TestAnUncontendedCallAllocatesLittle is the promise; BenchmarkDo measures.

@@ -278,5 +278,5 @@ func TestAReleaseOfWhatIsGoneAsksOnce(t *testing.T) {
 	}
 	require.NoError(t, g.Close(t.Context()))
 	calls := p.Commands()
-	assert.LessOrEqual(t, calls["evalsha"], int64(2), "release, and leave which tells why")
+	assert.LessOrEqual(t, calls["evalsha"]+calls["delex"]+calls["delifeq"], int64(2), "release, and leave which tells why")
 }

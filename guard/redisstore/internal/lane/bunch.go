@@ -29,16 +29,19 @@ type bunch struct {
 // gather puts the requests of a batch into bunches, in the order in which they
 // came. A bunch of one is that request as it is.
 func gather(batch []*Request, bunches []bunch) []bunch {
-	for _, q := range batch {
-		joins := q.script.bunches && !q.Alone && q.values[0] == "evalsha"
-		at := slices.IndexFunc(bunches, func(b bunch) bool { return joins && b.open && b.script == q.script })
+	for i, q := range batch {
+		if !q.script.bunches || q.Alone || q.WithSource() {
+			bunches = append(bunches, bunch{members: batch[i : i+1]})
+			continue
+		}
+		at := slices.IndexFunc(bunches, func(b bunch) bool { return b.open && b.script == q.script })
 		if at < 0 {
 			at = len(bunches)
-			bunches = append(bunches, bunch{script: q.script, open: joins, members: make([]*Request, 0, min(len(batch), maxBunch))})
+			bunches = append(bunches, bunch{script: q.script, members: make([]*Request, 0, min(len(batch), maxBunch))})
 		}
 		b := &bunches[at]
 		b.members = append(b.members, q)
-		b.open = b.open && len(b.members) < maxBunch
+		b.open = len(b.members) < maxBunch
 	}
 	for i := range bunches {
 		bunches[i].command()

@@ -18,6 +18,7 @@ type Script struct {
 	head       [3]any // evalsha, its SHA-1, number of keys
 	keys, args int
 	bunches    bool
+	fallback   *Script // It is nil unless this is a native command.
 	pool       sync.Pool
 }
 
@@ -34,6 +35,14 @@ func NewScript(many bool, source string, keys, args int) *Script {
 // Wrap returns a script for one name that has the source of s between before and after.
 func (s *Script) Wrap(before, after string) *Script {
 	return NewScript(false, before+s.source+after, s.keys, s.args)
+}
+
+// Native returns a command of the server that stands in for s, which has one key and one argument.
+// The command takes that key, then args arguments, of which the last is the one for s.
+func (s *Script) Native(command string, args int) *Script {
+	c := NewScript(false, "", 1, args)
+	c.head, c.fallback = [3]any{2: command}, s // The key keeps the position that it has in a script call.
+	return c
 }
 
 // once is a command that go-redis sends at most once: a copy sent behind our
@@ -84,7 +93,11 @@ func (t *text) String() string { return string(t.b) }
 func (s *Script) fresh() *Request {
 	q := &Request{script: s, values: make([]any, 3+s.keys+s.args), texts: make([]text, s.keys+s.args)}
 	q.setValues()
-	q.cmd = &once{StringCmd: redis.NewStringCmd(context.Background(), q.values...)}
+	args := q.values
+	if q.Native() {
+		args = args[2:]
+	}
+	q.cmd = &once{StringCmd: redis.NewStringCmd(context.Background(), args...)}
 	return q
 }
 
@@ -109,19 +122,26 @@ func (s *Script) get() *Request {
 }
 
 // Again makes a request with the same content and a new command, for sending it
-// once more. With the source the server need not know the script.
+// once more. With the source the server need not know the script. A native command
+// is never repeated: it becomes a call of its script.
 func (q *Request) Again(withSource bool) *Request {
-	c := q.script.fresh()
-	c.Alone, c.Patient, c.Confirm = q.Alone, q.Patient, q.Confirm
-	c.routed = q.routed
-	for i := range q.texts {
-		c.Put(q.texts[i].String())
+	script, texts := q.script, q.texts
+	if q.Native() {
+		script, texts = script.fallback, []text{texts[0], texts[len(texts)-1]}
+	}
+	c := script.fresh()
+	c.Alone, c.Patient, c.Confirm, c.routed = q.Alone, q.Patient, q.Confirm, q.routed
+	for i := range texts {
+		c.Put(texts[i].String())
 	}
 	if withSource {
-		c.values[0], c.values[1] = "eval", q.script.source
+		c.values[0], c.values[1] = "eval", script.source
 	}
 	return c
 }
+
+// Native reports whether q is a command of [Script.Native].
+func (q *Request) Native() bool { return q.script.fallback != nil }
 
 // WithSource reports whether q carries the script's source.
 func (q *Request) WithSource() bool { return q.values[0] == "eval" }

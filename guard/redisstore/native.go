@@ -1,0 +1,73 @@
+package redisstore
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
+)
+
+// DELEX (Redis 8.4) and DELIFEQ (Valkey 9.0) delete a key if its whole value matches.
+var (
+	delex          = releaseScript.Native("delex", 2)
+	nativeCommands = map[string]*lane.Script{"delex": delex, "delifeq": releaseScript.Native("delifeq", 1)}
+	nativeAnswers  = map[string]string{"1": "D", "0": "S"}
+	// After any other error the command may have run, since a proxy reports a lost answer as an error.
+	refusalCodes = slices.Concat(permanentCodes, unsupportedCodes, []string{"should be of string type"})
+)
+
+// native is what a store knows about the native release of one node.
+type native struct {
+	command *lane.Script // It is nil while releases use the script.
+	worked  bool         // The command has ended a lease, so no proxy or hook is in its way.
+	askAt   time.Time    // Without a command, the first release after this time asks the script for one.
+}
+
+// releasePlain ends a lease for which nobody waits. It answers as release.lua does.
+func (e *engine) releasePlain(ctx context.Context, l *guard.Lease) (result, error) {
+	node := e.lanes.Node(l.Name) // The name is the hash tag of its keys.
+	known, _ := e.natives.Load(node)
+	n, _ := known.(native)
+	if n.command == nil || l.Keep || l.Nodes != 0 { // Keep extends the trace, and the nodes of a redlock may have other tokens.
+		return e.releaseByScript(ctx, l, node, n.command == nil && time.Until(n.askAt) <= 0)
+	}
+	q := e.lanes.Get(n.command)
+	e.putKeys(q, 1, l.Name, "")
+	if n.command == delex {
+		q.Put("ifeq")
+	}
+	token := strconv.AppendInt(make([]byte, 0, 20), int64(l.Token), 10)
+	q.Put("-", l.Owner, "|", string(token), "|", l.Trace, "|", l.Label[:min(len(l.Label), maxLabel)])
+	res, err := e.call(ctx, &e.access.release, l.Name, q)
+	switch failed := err != nil || !res.native; {
+	case failed && n.worked: // The server or the rights may have changed, which the script will tell.
+		e.natives.CompareAndDelete(node, known)
+	case failed: // The script cannot see what is in the way, and would offer the command again.
+		e.natives.CompareAndSwap(node, known, native{askAt: time.Now().Add(time.Hour)})
+	case !n.worked && res.answer.kind == 'D':
+		e.natives.Store(node, native{command: n.command, worked: true})
+	case !n.worked: // A waiter has changed the value, or a proxy sends the command to the wrong server.
+		e.natives.CompareAndSwap(node, known, native{askAt: time.Now().Add(time.Minute)})
+	}
+	return res, err
+}
+
+// releaseByScript runs release.lua. If ask is set, it also learns which command the node offers.
+func (e *engine) releaseByScript(ctx context.Context, l *guard.Lease, node string, ask bool) (result, error) {
+	q := e.lanes.Get(releaseScript)
+	e.putKeys(q, 1, l.Name, "")
+	if ask {
+		e.natives.Store(node, native{askAt: time.Now().Add(time.Minute)})
+		q.Put("-", l.Owner, "|", e.prefix, keyStart, l.Name, keyEnds[0])
+	} else {
+		q.Put("-", l.Owner, "|")
+	}
+	res, err := e.call(ctx, &e.access.release, l.Name, q)
+	if ask && nativeCommands[res.answer.value] != nil {
+		e.natives.Store(node, native{command: nativeCommands[res.answer.value]})
+	}
+	return res, err
+}
