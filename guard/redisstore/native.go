@@ -31,7 +31,10 @@ func (e *engine) releasePlain(ctx context.Context, l *guard.Lease) (result, erro
 	node := e.lanes.Node(l.Name) // The name is the hash tag of its keys.
 	known, _ := e.natives.Load(node)
 	n, _ := known.(native)
-	if n.command == nil || l.Keep || l.Nodes != 0 { // Keep extends the trace, and the nodes of a redlock may have other tokens.
+	// Keep extends the trace, and the nodes of a redlock may have other tokens. The script cannot see a
+	// proxy, so a single release tries a new command, and leaves a long pause behind if that fails.
+	if n.command == nil || l.Keep || l.Nodes != 0 ||
+		!n.worked && !e.natives.CompareAndSwap(node, known, native{askAt: time.Now().Add(time.Hour)}) {
 		return e.releaseByScript(ctx, l, node, n.command == nil && time.Until(n.askAt) <= 0)
 	}
 	q := e.lanes.Get(n.command)
@@ -42,15 +45,13 @@ func (e *engine) releasePlain(ctx context.Context, l *guard.Lease) (result, erro
 	token := strconv.AppendInt(make([]byte, 0, 20), int64(l.Token), 10)
 	q.Put("-", l.Owner, "|", string(token), "|", l.Trace, "|", l.Label[:min(len(l.Label), maxLabel)])
 	res, err := e.call(ctx, &e.access.release, l.Name, q)
-	switch failed := err != nil || !res.native; {
-	case failed && n.worked: // The server or the rights may have changed, which the script will tell.
+	switch {
+	case err != nil || !res.native: // If it has worked before, the next release asks what has changed.
 		e.natives.CompareAndDelete(node, known)
-	case failed: // The script cannot see what is in the way, and would offer the command again.
-		e.natives.CompareAndSwap(node, known, native{askAt: time.Now().Add(time.Hour)})
 	case !n.worked && res.answer.kind == 'D':
 		e.natives.Store(node, native{command: n.command, worked: true})
 	case !n.worked: // A waiter has changed the value, or a proxy sends the command to the wrong server.
-		e.natives.CompareAndSwap(node, known, native{askAt: time.Now().Add(time.Minute)})
+		e.natives.Store(node, native{askAt: time.Now().Add(time.Minute)})
 	}
 	return res, err
 }

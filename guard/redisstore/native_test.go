@@ -181,7 +181,7 @@ func TestNativeReleaseThatAProxyHangsUpOnFailsNoOtherRequest(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, redistest.CurrentRedis, "delex")
 	r.cycles("script")
-	r.proxy.Cut(redistest.Match{Command: "DELEX", Times: -1})
+	cut := r.proxy.Cut(redistest.Match{Command: "DELEX", Times: -1})
 	var all sync.WaitGroup
 	for i := range 20 {
 		all.Go(func() {
@@ -193,7 +193,7 @@ func TestNativeReleaseThatAProxyHangsUpOnFailsNoOtherRequest(t *testing.T) {
 		})
 	}
 	all.Wait()
-	r.cycles("script", "script")
+	assert.Equal(t, 1, cut.Count())
 	nothingLeft(t, r.server, "")
 }
 
