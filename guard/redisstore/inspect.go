@@ -90,7 +90,7 @@ func checkName(ctx context.Context, name string) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if name == "" || strings.ContainsAny(name, "{}") {
+	if name == "" || strings.IndexByte(name, '{') >= 0 || strings.IndexByte(name, '}') >= 0 {
 		return fmt.Errorf("%w: name %q", guard.ErrInvalid, name)
 	}
 	return nil
@@ -103,11 +103,7 @@ func (s *Store) look(ctx context.Context, name, owner string, line bool) (v view
 	}
 	q := s.lanes.Get(lookScript)
 	s.putKeys(q, 5, name, owner)
-	if line {
-		q.Put("1")
-	} else {
-		q.Put("")
-	}
+	q.PutIf(line, "1")
 	res, err := s.call(ctx, &s.access.look, name, q)
 	if err != nil {
 		return v, err
@@ -247,7 +243,7 @@ func (e *engine) scan(ctx context.Context, server redis.UniversalClient, step sc
 	if ctx.Err() != nil {
 		return nil, 0, context.Cause(ctx)
 	}
-	open := e.prefix + "lock:{"
+	open := e.prefix + keyStart
 	match := strings.NewReplacer(`\`, `\\`, "[", `\[`).Replace(open) + "*" + end // "*" and "?" match themselves, too
 	type page struct {
 		keys []string

@@ -43,7 +43,7 @@ func (e *engine) releasePlain(ctx context.Context, l *guard.Lease) (result, erro
 		q.Put("ifeq")
 	}
 	token := strconv.AppendInt(make([]byte, 0, 20), int64(l.Token), 10)
-	q.Put("-", l.Owner, "|", string(token), "|", l.Trace, "|", l.Label[:min(len(l.Label), maxLabel)])
+	q.Put("-", l.Owner, "|", string(token), "|", l.Trace, "|", cut(l.Label))
 	res, err := e.call(ctx, &e.access.release, l.Name, q)
 	switch {
 	case err != nil || !res.native: // If it has worked before, the next release asks what has changed.

@@ -21,18 +21,14 @@ func (s *Store) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.V
 	}
 	q := s.confirmed(saveScript)
 	s.putKeys(q, 1, l.Name, "")
-	q.Put(s.prefix, "lock:{", l.Name, savedEnd)
+	q.Put(s.prefix, keyStart, l.Name, savedEnd)
 	q.Put(l.Owner)
 	q.PutInt(int64(v.Version.Token))
 	q.PutInt(v.Version.Count)
 	q.PutInt(v.Keep.Milliseconds())
 	q.PutInt(v.Keep.Milliseconds() + guard.VersionTTL.Milliseconds())
 	q.Put(v.Value)
-	if l.Grace {
-		q.Put("1")
-	} else {
-		q.Put("")
-	}
+	q.PutIf(l.Grace, "1")
 	res, err := s.call(ctx, &s.access.save, l.Name, q)
 	if err != nil {
 		return guard.Version{}, err
@@ -50,7 +46,7 @@ func (s *Store) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) {
 		return guard.Saved{}, err
 	}
 	q := s.confirmed(loadScript)
-	q.Put(s.prefix, "lock:{", l.Name, savedEnd)
+	q.Put(s.prefix, keyStart, l.Name, savedEnd)
 	res, err := s.call(ctx, &s.access.load, l.Name, q)
 	if err != nil {
 		return guard.Saved{}, err

@@ -82,12 +82,10 @@ func (s *Store) remember(owner string, res result) {
 
 // check refuses what the scripts could not handle, before anything is sent.
 func (s *Store) check(ctx context.Context, r *guard.Request) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
+	if err := checkName(ctx, r.Name); err != nil {
+		return err
 	}
 	switch {
-	case r.Name == "" || strings.IndexByte(r.Name, '{') >= 0 || strings.IndexByte(r.Name, '}') >= 0:
-		return fmt.Errorf("%w: name %q", guard.ErrInvalid, r.Name)
 	case !isOwner(r.Owner):
 		return fmt.Errorf("%w: an owner is 22 characters of base64url", guard.ErrInvalid)
 	case r.TTL < time.Millisecond:

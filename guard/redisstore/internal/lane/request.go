@@ -172,6 +172,14 @@ func (q *Request) Put(parts ...string) {
 	}
 }
 
+// PutIf is Put if given is set. Otherwise the argument is empty, which means not given.
+func (q *Request) PutIf(given bool, parts ...string) {
+	if !given {
+		parts = nil
+	}
+	q.Put(parts...)
+}
+
 // PutInt sets the next argument.
 func (q *Request) PutInt(n int64) {
 	t := &q.texts[q.filled]
