@@ -18,6 +18,7 @@ import (
 func bunches(t *testing.T) (*redistest.Server, *redistest.Proxy, *redisstore.Store, *sends) {
 	t.Helper()
 	s, p, store, seen := watched(t, func(rdb *redis.Client) *redisstore.Store { return newStore(t, rdb, redisstore.OneServer()) })
+	redisstore.ReleaseByScript(store)  // A native release shares no call.
 	acquire(t, store, request("warm")) // there is a connection
 	seen.all()
 	return s, p, store, seen
