@@ -97,7 +97,7 @@ func (c *call) ask(asked renew.Moment) (err error) {
 		ctx = &limited{ctx, deadline}
 	}
 	c.attempts++
-	g.watch(c, deadline, asked.Time)
+	g.watch(c, deadline)
 	var lease Lease
 	g.unlocked(func() {
 		r.Owner = newOwner()
@@ -197,7 +197,7 @@ func (c *call) release(l *Lease, began, now time.Time) (err error) {
 	}
 	var trip time.Duration
 	defer func() { g.releasing.Leave(trip, l.TTL, err != nil && c.answerWithin(l, began, time.Now()) <= 0) }()
-	g.watch(c, now.Add(c.answerWithin(l, began, now)), now)
+	g.watch(c, now.Add(c.answerWithin(l, began, now)))
 	g.unlocked(func() { err = g.store.Release((*releasing)(c), l.restingSince(began)) })
 	g.unwatch(c)
 	if !released(err) {

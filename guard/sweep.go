@@ -25,11 +25,11 @@ type flight struct {
 	watched, late bool
 }
 
-func (g *core) watch(c *call, deadline, now time.Time) {
+func (g *core) watch(c *call, deadline time.Time) {
 	c.flight = flight{deadline: deadline}
 	heap.Push(&g.flights, c)
 	if g.next.IsZero() || deadline.Before(g.next) {
-		g.sweepAt(deadline, now)
+		g.sweepAt(deadline)
 	}
 }
 
@@ -47,12 +47,12 @@ func (g *core) unwatch(c *call) bool {
 	return !f.late
 }
 
-func (g *core) sweepAt(next, now time.Time) {
+func (g *core) sweepAt(next time.Time) {
 	if g.next = next; g.timer != nil {
-		g.timer.Reset(next.Sub(now))
+		g.timer.Reset(time.Until(next))
 		return
 	}
-	g.timer = time.AfterFunc(next.Sub(now), func() {
+	g.timer = time.AfterFunc(time.Until(next), func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		for now := time.Now(); len(g.flights) > 0 && !now.Before(g.flights[0].flight.deadline); {
@@ -60,7 +60,7 @@ func (g *core) sweepAt(next, now time.Time) {
 			g.unwatch(g.flights[0])
 		}
 		if g.next = (time.Time{}); len(g.flights) > 0 {
-			g.sweepAt(g.flights[0].flight.deadline, time.Now())
+			g.sweepAt(g.flights[0].flight.deadline)
 		}
 	})
 }
