@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -248,4 +249,52 @@ func TestARequestCancelledBeforeItWasSentIsNeverSent(t *testing.T) {
 	for key := range s.Keys("") {
 		assert.True(t, strings.HasSuffix(key, "}:fence"), "left behind: "+key)
 	}
+}
+
+// staller withholds the answers to the first batch that a caller sends, until that batch is given up.
+type staller struct {
+	sends
+	stalled atomic.Bool
+	held    sends
+}
+
+func (s *staller) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return s.sends.ProcessPipelineHook(func(ctx context.Context, cmds []redis.Cmder) error {
+		err := next(ctx, cmds)
+		_, byWorker := ctx.Deadline()
+		if !byWorker && err == nil && cmds[0].Name() == "evalsha" && s.stalled.CompareAndSwap(false, true) {
+			s.held.note(cmds...)
+			<-ctx.Done()
+		}
+		return err
+	})
+}
+
+// The server has carried out the batch, so each copy meets the effect of its original.
+func TestEveryRequestOfAStalledBatchIsRepeated(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	rdb, hook := s.Client(t), &staller{}
+	load(t, rdb)
+	rdb.AddHook(hook)
+	store := newStore(t, rdb)
+	var callers sync.WaitGroup
+	for i := range 16 {
+		callers.Go(func() {
+			for !hook.stalled.Load() {
+				l, err := store.Acquire(t.Context(), request(fmt.Sprint("n", i)))
+				if !assert.NoError(t, err) || !assert.NoError(t, store.Release(t.Context(), l)) {
+					return
+				}
+			}
+		})
+	}
+	callers.Wait()
+	_, held := hook.held.all()
+	_, sent := hook.all()
+	require.NotEmpty(t, held)
+	for _, call := range held {
+		assert.Contains(t, sent[slices.Index(sent, call)+1:], call)
+	}
+	nothingLeft(t, s, "n")
 }

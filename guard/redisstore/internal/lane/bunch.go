@@ -65,7 +65,7 @@ func (b *bunch) command() {
 	for _, q := range b.members {
 		values = append(values, q.values[3+keys:]...)
 	}
-	b.cmd = &once{StringCmd: redis.NewStringCmd(context.Background(), values...)}
+	b.cmd = &once{StringCmd: redis.NewStringCmd(context.Background(), values...), quick: b.members[0].cmd.quick}
 }
 
 // refused reports whether the server did not execute the bunch, and may execute its
@@ -94,14 +94,13 @@ func (b *bunch) share() {
 
 // sendAll sends a batch in one pipeline. What the server will not do for
 // a bunch it is asked to do for each.
-func (l *lane) sendAll(ctx context.Context, batch []*Request) {
+func (l *lane) sendAll(ctx context.Context, p redis.Pipeliner, batch []*Request) {
 	if !l.bunches || time.Since(time.Unix(0, l.refused.Load())) < bunchless {
-		l.pipeline(ctx, batch)
+		l.pipeline(ctx, p, batch, false)
 		return
 	}
 	var room [4]bunch
 	bunches := gather(batch, room[:0])
-	p := l.rdb.Pipeline()
 	for i := range bunches {
 		_ = p.Process(ctx, bunches[i].cmd)
 	}
@@ -119,17 +118,13 @@ func (l *lane) sendAll(ctx context.Context, batch []*Request) {
 	}
 	if again != nil {
 		l.refused.Store(time.Now().UnixNano())
-		l.pipeline(ctx, again)
+		l.pipeline(ctx, p, again, false)
 	}
 	failUnanswered(batch, err)
 }
 
 // pipeline sends each request as a command of its own.
-func (l *lane) pipeline(ctx context.Context, batch []*Request) {
-	l.pipelineOn(ctx, l.rdb.Pipeline(), batch, false)
-}
-
-func (l *lane) pipelineOn(ctx context.Context, p redis.Pipeliner, batch []*Request, asking bool) {
+func (l *lane) pipeline(ctx context.Context, p redis.Pipeliner, batch []*Request, asking bool) {
 	for _, q := range batch {
 		if asking {
 			p.Do(ctx, "asking")

@@ -22,7 +22,7 @@ func TestBunchesAreTriedAgainAMinuteAfterOneWasRefused(t *testing.T) {
 		l.bunches = true
 		sent := func() int { // for three requests
 			before := len(server.sent)
-			l.sendAll(t.Context(), []*Request{releaseScript.fresh(), releaseScript.fresh(), releaseScript.fresh()})
+			l.sendAll(t.Context(), l.rdb.Pipeline(), []*Request{releaseScript.fresh(), releaseScript.fresh(), releaseScript.fresh()})
 			return len(server.sent) - before
 		}
 		assert.Equal(t, 1, sent())

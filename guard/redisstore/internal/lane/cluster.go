@@ -32,7 +32,7 @@ func (l *lane) sendToNodes(ctx context.Context, cluster *redis.ClusterClient, ba
 	}
 	for hops := 0; len(routes) > 0; hops++ {
 		for to, requests := range routes {
-			l.pipelineOn(ctx, to.node.Pipeline(), requests, to.asking)
+			l.pipeline(ctx, to.node.Pipeline(), requests, to.asking)
 		}
 		if hops >= cluster.Options().MaxRedirects {
 			break

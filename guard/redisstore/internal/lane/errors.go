@@ -34,18 +34,21 @@ func NeverSent(err error) bool {
 
 // IsBroken reports whether a new connection may do better at once.
 func IsBroken(err error) bool {
-	if IsServerError(err) || NeverSent(err) {
+	if IsServerError(err) || NeverSent(err) || IsTimeout(err) {
 		return false
 	}
 	var ne net.Error
-	if errors.As(err, &ne) && ne.Timeout() {
-		return false
-	}
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, &ne)
 }
 
 // Panicked begins the error for a panic of the client, or of a hook of the user's.
 const Panicked = "the client panicked"
+
+// timedOut reports whether q may have been sent and got no answer in time.
+func timedOut(q *Request) bool {
+	err := q.cmd.Err()
+	return err != nil && IsTimeout(err) && !NeverSent(err)
+}
 
 // IsTimeout reports whether no answer came in time.
 func IsTimeout(err error) bool {

@@ -1,7 +1,6 @@
 package lane
 
 import (
-	"context"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -57,27 +56,17 @@ func TestABatchWaitsForOthersToLandUnlessItIsFull(t *testing.T) {
 
 // What is more than a batch does not wait for that batch to land.
 func TestALandingSendsAllThatMayGo(t *testing.T) {
-	for name, c := range map[string]struct {
-		landed func(*lane)
-		batch  int
-	}{
-		"sent by the caller": {func(l *lane) { l.landedLocked() }, maxBatch},
-		"sent by a worker":   {func(l *lane) { l.handLocked(load{batch: []*Request{}}) }, maxBatch},
-		"sent as a group":    {func(l *lane) { l.handLocked(load{ctx: context.Background()}) }, maxGroup},
-	} {
+	for name, open := range bothSenders {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				thaw := make(chan struct{})
-				l, server := fakeLane(t, func() { <-thaw })
+				l, server := open(t, func() { <-thaw })
 				l.flying = maxWidth
-				_, done := askAll(t, l, c.batch+1)
-				l.mu.Lock()
-				l.flying = 1
-				c.landed(l)
-				l.mu.Unlock()
+				_, done := askAll(t, l, maxBatch+1)
+				resume(l)
 				synctest.Wait()
-				assert.ElementsMatch(t, []int{c.batch, 1}, server.batches)
-				assert.Equal(t, width, look(l).flying)
+				assert.ElementsMatch(t, []int{maxBatch, 1}, server.batches)
+				assert.Equal(t, 2, look(l).flying)
 				close(thaw)
 				for i := range done {
 					assert.Equal(t, outcome{true, nil, 0}, <-done[i], i)
@@ -86,6 +75,20 @@ func TestALandingSendsAllThatMayGo(t *testing.T) {
 			})
 		})
 	}
+}
+
+// With many callers, a small batch would take a round trip that a larger one can use better.
+func TestABatchWaitsUntilItIsAsLargeAsThePreviousOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		thaw := make(chan struct{})
+		l, server := fakeLane(t, func() { <-thaw })
+		l.flying, l.lastSize, l.lastGo = minWidth, 3, time.Now()
+		askAll(t, l, 2)
+		assert.Empty(t, server.batches)
+		askAll(t, l, 1)
+		assert.Equal(t, []int{3}, server.batches)
+		close(thaw)
+	})
 }
 
 // Requests are used again, also by tests that each run in a bubble of their own. The

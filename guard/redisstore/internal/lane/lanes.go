@@ -43,7 +43,8 @@ func (l *Lanes) Get(s *Script) *Request {
 
 // Do sends q and waits for its answer or the end of ctx, and no longer than some 10 s.
 // sent is false if q never left and never will. After an error q must not be used again.
-// stuck is true if an attempt in a hurry was given up, and another one makes sense.
+// stuck is true if q was given up at the short limit of a batch that a caller sent. Its outcome
+// is then unknown and must not be read, but a copy from [Request.Again] may be sent.
 func (l *Lanes) Do(ctx context.Context, q *Request, now time.Time) (sent, stuck bool, err error) {
 	return l.of(q).do(ctx, q, now)
 }
@@ -132,11 +133,10 @@ func (l *Lanes) Gather() (waiting func() int, send func()) {
 	send = func() {
 		one.mu.Lock()
 		defer one.mu.Unlock()
-		one.flying -= maxWidth
-		if one.queue.len() > 0 {
-			one.flying++
-			one.handLocked(load{context.Background(), one.queue.take(one.queue.len())})
-		}
+		one.flying -= maxWidth - 1
+		f := one.newFlight()
+		f.sent, f.batch = time.Now(), one.queue.take(nil, one.queue.len())
+		go f.send(context.Background())
 	}
 	return waiting, send
 }

@@ -25,7 +25,8 @@ type fakeServer struct {
 
 	mu      sync.Mutex
 	sent    []redis.Cmder
-	batches []int // how many at a time
+	batches []int           // how many at a time
+	ctx     context.Context // It belongs to the last batch.
 }
 
 func (*fakeServer) DialHook(redis.DialHook) redis.DialHook {
@@ -33,15 +34,16 @@ func (*fakeServer) DialHook(redis.DialHook) redis.DialHook {
 }
 
 func (s *fakeServer) ProcessHook(redis.ProcessHook) redis.ProcessHook {
-	return func(_ context.Context, cmd redis.Cmder) error { s.serve(cmd); return nil }
+	return func(ctx context.Context, cmd redis.Cmder) error { s.serve(ctx, cmd); return nil }
 }
 
 func (s *fakeServer) ProcessPipelineHook(redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return func(_ context.Context, cmds []redis.Cmder) error { s.serve(cmds...); return nil }
+	return func(ctx context.Context, cmds []redis.Cmder) error { s.serve(ctx, cmds...); return nil }
 }
 
-func (s *fakeServer) serve(cmds ...redis.Cmder) {
+func (s *fakeServer) serve(ctx context.Context, cmds ...redis.Cmder) {
 	s.mu.Lock()
+	s.ctx = ctx
 	s.sent = append(s.sent, cmds...)
 	s.batches = append(s.batches, len(cmds))
 	s.mu.Unlock()
@@ -85,11 +87,18 @@ type outcome struct {
 	after time.Duration
 }
 
+// errStuck stands for the result stuck in an outcome.
+var errStuck = errors.New("stuck")
+
 func ask(ctx context.Context, l *lane, q *Request) <-chan outcome {
 	done := make(chan outcome, 1)
 	start := time.Now()
 	go func() {
-		sent, _, err := l.do(ctx, q, start)
+		defer close(done) // A hook may end this goroutine.
+		sent, stuck, err := l.do(ctx, q, start)
+		if stuck {
+			err = errStuck
+		}
 		done <- outcome{sent, err, time.Since(start)}
 	}()
 	synctest.Wait()
@@ -108,7 +117,7 @@ func look(l *lane) state {
 // idle checks that nothing is left in l.
 func idle(t *testing.T, l *lane) {
 	t.Helper()
-	time.Sleep(answerWithin + parkFor)
+	time.Sleep(answerWithin)
 	assert.Zero(t, look(l))
 }
 
@@ -116,8 +125,8 @@ func TestNobodyWaitsForABatchLongerThanTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		thaw := make(chan struct{})
 		l, server := fakeLane(t, func() { <-thaw })
-		var q [4]*Request
-		var done [4]<-chan outcome
+		var q [width + 2]*Request
+		var done [width + 2]<-chan outcome
 		cancellable, cancel := context.WithCancel(t.Context())
 		for i := range q {
 			ctx := context.Background()
@@ -171,8 +180,8 @@ func TestACancelledRequestIsNotGivenUpAgain(t *testing.T) {
 		thaw := make(chan struct{})
 		l, server := fakeLane(t, func() { <-thaw })
 		ctx, cancel := context.WithCancelCause(t.Context())
-		var q [3]*Request
-		var done [3]<-chan outcome
+		var q [width + 1]*Request
+		var done [width + 1]<-chan outcome
 		for i := range q {
 			q[i] = releaseScript.fresh()
 			done[i] = ask(ctx, l, q[i])
@@ -186,7 +195,7 @@ func TestACancelledRequestIsNotGivenUpAgain(t *testing.T) {
 		time.Sleep(answerWithin)
 		close(thaw)
 		synctest.Wait()
-		assert.False(t, server.has(q[2]))
+		assert.False(t, server.has(q[width]))
 		assert.Equal(t, outcome{true, nil, 0}, <-ask(t.Context(), l, releaseScript.fresh()), "the lane goes on")
 		idle(t, l)
 	})
@@ -247,7 +256,7 @@ func TestGivingUpAndLeavingMayMeet(t *testing.T) {
 			l, _ := fakeLane(t, func() { <-thaw })
 			ctx, cancel := context.WithCancel(t.Context())
 			var done []<-chan outcome
-			for range 3 {
+			for range width + 1 {
 				done = append(done, ask(ctx, l, releaseScript.fresh()))
 			}
 			time.AfterFunc(answerWithin, cancel)

@@ -11,26 +11,25 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Renewals that are due together are asked for together, the first one too.
-func TestRenewalsWaitForOthersThatAreAboutToAsk(t *testing.T) {
+// Renewals that are due together are asked for together, the first one too. Other requests go with them.
+func TestRequestsJoinThoseThatAWorkerWasCalledFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, server := fakeLane(t, func() {})
-		l.parked = 1 // a worker that is slow to come
+		l, server := promptLane(t, func() {})
+		l.called, l.flying = true, 1 // The worker is slow to come.
+		var want []redis.Cmder
 		var done []<-chan outcome
-		for range 3 {
+		for i := range 4 {
 			q := releaseScript.fresh()
-			q.Patient = true
-			done = append(done, ask(t.Context(), l, q))
+			q.Patient = i < 3
+			want, done = append(want, q.cmd), append(done, ask(t.Context(), l, q))
 		}
-		assert.Len(t, l.loads, 1, "one worker is called for all")
-		assert.Equal(t, 3, look(l).queued)
-		assert.Equal(t, 1, look(l).flying)
-		assert.Empty(t, server.sent)
-		go l.work(<-l.loads)
+		assert.Equal(t, state{queued: 4, flying: 1}, look(l), "one worker is called for all")
+		l.take(nil).send(t.Context())
 		for _, d := range done {
 			assert.Equal(t, outcome{true, nil, 0}, <-d)
 		}
-		assert.Len(t, server.batches, 1)
+		assert.Equal(t, []int{4}, server.batches)
+		assert.Equal(t, want, server.sent)
 
 		q := releaseScript.fresh()
 		q.Patient = true
@@ -39,28 +38,10 @@ func TestRenewalsWaitForOthersThatAreAboutToAsk(t *testing.T) {
 	})
 }
 
-// Others need not send what a worker is on its way to: they go with it.
-func TestRequestsJoinThoseThatAWorkerWasCalledFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l, server := fakeLane(t, func() {})
-		l.parked = 1
-		patient, other := releaseScript.fresh(), releaseScript.fresh()
-		patient.Patient = true
-		first, second := ask(t.Context(), l, patient), ask(t.Context(), l, other)
-		assert.Equal(t, 2, look(l).queued)
-		assert.Equal(t, 1, look(l).flying)
-		go l.work(<-l.loads)
-		assert.True(t, (<-first).sent)
-		assert.True(t, (<-second).sent)
-		assert.Equal(t, []int{2}, server.batches)
-		assert.Equal(t, []redis.Cmder{patient.cmd, other.cmd}, server.sent)
-		idle(t, l)
-	})
-}
-
 // Work ends if its renewal is late.
 func TestRenewalsGoBeforeAllOthersAndInGroups(t *testing.T) {
 	l, _ := fakeLane(t, func() {})
+	l.flying = maxWidth
 	for i := range 3 * maxGroup {
 		q := releaseScript.fresh()
 		q.Patient = i%2 == 0
@@ -71,7 +52,7 @@ func TestRenewalsGoBeforeAllOthersAndInGroups(t *testing.T) {
 		n       int
 		patient bool
 	}{{maxGroup, true}, {maxGroup / 2, true}, {maxBacklogBatch, false}, {maxBacklogBatch, false}, {maxBatch, false}, {maxBatch, false}} {
-		batch := l.takeLocked()
+		batch := l.take(nil).batch
 		require.Len(t, batch, want.n)
 		for i, q := range batch {
 			assert.Equal(t, want.patient, q.Patient)
@@ -81,18 +62,17 @@ func TestRenewalsGoBeforeAllOthersAndInGroups(t *testing.T) {
 }
 
 // What a worker was called for may have been taken back.
-func TestAWorkerThatIsCalledForNothingParks(t *testing.T) {
+func TestAWorkerThatIsCalledForNothingSendsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, server := fakeLane(t, func() {})
-		l.parked = 1
+		l.called, l.flying = true, 1
 		patient := releaseScript.fresh()
 		patient.Patient = true
 		ctx, cancel := context.WithCancel(t.Context())
 		first := ask(ctx, l, patient)
 		cancel()
 		assert.False(t, (<-first).sent)
-		go l.work(<-l.loads)
-		synctest.Wait()
+		l.take(nil).send(ctx)
 		assert.Empty(t, server.batches)
 		assert.Zero(t, look(l).flying)
 		assert.Equal(t, outcome{true, nil, 0}, <-ask(t.Context(), l, releaseScript.fresh()), "the lane goes on")

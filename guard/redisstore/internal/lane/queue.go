@@ -23,8 +23,8 @@ func (u *queue) push(q *Request) {
 	}
 }
 
-// take removes the next batch: up to size requests, or up to maxGroup renewals.
-func (u *queue) take(size int) []*Request {
+// take moves the next requests to batch: up to size requests, or up to maxGroup renewals.
+func (u *queue) take(batch []*Request, size int) []*Request {
 	renewals := min(u.renewals.n, maxGroup)
 	others := min(u.others.n, max(0, size-renewals))
 	if u.passed >= maxPassed {
@@ -33,10 +33,6 @@ func (u *queue) take(size int) []*Request {
 	if u.passed++; others > 0 || u.others.n == 0 {
 		u.passed = 0
 	}
-	if renewals+others == 0 {
-		return nil
-	}
-	batch := make([]*Request, 0, renewals+others)
 	for range renewals {
 		batch = append(batch, u.renewals.pop())
 	}
@@ -46,16 +42,13 @@ func (u *queue) take(size int) []*Request {
 	return batch
 }
 
-// expire removes the requests that were queued at or before the given time.
-func (u *queue) expire(before time.Time) (expired []*Request) {
+// expire fails the requests that were queued at or before the given time.
+func (u *queue) expire(before time.Time) {
 	for _, f := range []*fifo{&u.renewals, &u.others} {
 		for f.head != nil && !f.head.at.After(before) {
-			q := f.pop()
-			q.expired = true
-			expired = append(expired, q)
+			f.pop().done <- expired
 		}
 	}
-	return expired
 }
 
 // fifo is a list that is linked through its requests. Unlike container/list it does not allocate.

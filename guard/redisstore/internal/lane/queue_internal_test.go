@@ -15,9 +15,9 @@ func TestABacklogOfRenewalsDoesNotStarveOtherRequests(t *testing.T) {
 		u.push(&Request{Patient: true})
 	}
 	for range maxPassed {
-		assert.Len(t, u.take(maxBatch), maxGroup)
+		assert.Len(t, u.take(nil, maxBatch), maxGroup)
 	}
-	batch := u.take(maxBatch)
+	batch := u.take(nil, maxBatch)
 	assert.Same(t, release, batch[len(batch)-1])
 }
 
@@ -32,7 +32,7 @@ func TestWithdrawingKeepsTheOrderOfTheOthers(t *testing.T) {
 		assert.True(t, l.withdraw(requests[i]))
 	}
 	l.queue.push(requests[0])
-	assert.Equal(t, []*Request{requests[1], requests[3], requests[0]}, l.queue.take(maxBatch))
+	assert.Equal(t, []*Request{requests[1], requests[3], requests[0]}, l.queue.take(nil, maxBatch))
 	assert.False(t, l.withdraw(requests[1]), "it was sent")
 }
 
@@ -45,7 +45,7 @@ func BenchmarkQueue(b *testing.B) {
 				u.push(&Request{Patient: true})
 			}
 			for b.Loop() {
-				for _, q := range u.take(maxBatch) {
+				for _, q := range u.take(nil, maxBatch) {
 					u.push(q)
 				}
 			}

@@ -71,11 +71,8 @@ type Request struct {
 	texts  []text // the keys and arguments that values point to
 	filled int
 	routed bool        // a Cluster client reads the keys, and has to find strings
-	self   [1]*Request // a batch of its own
-	done   chan bool   // receives true once the answer is there, false if nobody is to wait for it
-
-	at      time.Time // when it joined the queue
-	expired bool      // it never left it
+	done   chan signal // has room for the one signal that can be pending
+	at     time.Time   // when it joined the queue
 
 	list       *fifo // nil unless it is queued
 	prev, next *Request
@@ -115,8 +112,7 @@ func (s *Script) get() *Request {
 	q.setValues() // a hook may have put a namespace before the last one's keys
 	q.cmd.SetErr(nil)
 	q.cmd.SetVal("")
-	q.cmd.quick = false
-	q.Alone, q.Patient, q.expired = false, false, false
+	q.Alone, q.Patient = false, false
 	q.Confirm, q.Repeated, q.wait = false, false, nil
 	return q
 }

@@ -3,15 +3,24 @@ package lane
 import (
 	"context"
 	"runtime"
+	"slices"
 	"sync"
 	"weak"
 
 	"github.com/redis/go-redis/v9"
 )
 
-// quickClient returns a client that gives up a read early, on the connections of c and with its
-// hooks, such as tracing. From go-redis 9.24 on that is a copy of c.
-func quickClient(c *redis.Client) *redis.Client {
+// quickClient returns a client that gives up a read early, on the connections of rdb and with its
+// hooks, such as tracing. From go-redis 9.24 on that is a copy of rdb. It returns nil if rdb cannot
+// be limited in this way.
+func quickClient(rdb redis.UniversalClient) *redis.Client {
+	c, ok := rdb.(*redis.Client)
+	if !ok {
+		return nil
+	}
+	if o := c.Options(); o.WriteTimeout < 0 || o.ReadTimeout != 0 && o.ReadTimeout <= quickWithin { // Below 0 a connection has no deadlines.
+		return nil
+	}
 	if copiesHaveHooks() {
 		return c.WithTimeout(quickWithin)
 	}
@@ -23,26 +32,25 @@ func quickClient(c *redis.Client) *redis.Client {
 var copiesHaveHooks = sync.OnceValue(func() bool {
 	over, cancel := context.WithCancel(context.Background())
 	cancel() // so nothing is sent
-	p := probe{new(bool)}
+	p := &probe{}
 	c := redis.NewClient(&redis.Options{})
 	defer c.Close()
 	c.AddHook(p)
 	_ = c.WithTimeout(quickWithin).Process(over, redis.NewStringCmd(over, "ping"))
-	return *p.seen
+	return p.seen
 })
 
 // probe is a hook that notes a command and does not pass it on.
-type probe struct{ seen *bool }
-
-func (probe) DialHook(next redis.DialHook) redis.DialHook { return next }
-func (p probe) ProcessHook(redis.ProcessHook) redis.ProcessHook {
-	return func(context.Context, redis.Cmder) error { *p.seen = true; return nil }
-}
-func (probe) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return next
+type probe struct {
+	shortcut
+	seen bool
 }
 
-// shortcut is a hook of the user's client. It sends a command of ours that is
+func (p *probe) ProcessHook(redis.ProcessHook) redis.ProcessHook {
+	return func(context.Context, redis.Cmder) error { p.seen = true; return nil }
+}
+
+// shortcut is a hook of the user's client. It sends our commands and pipelines that are
 // marked quick through a copy of the client, on the same connections, that gives
 // up a read early. As a hook it stands behind those that the user has added, such
 // as tracing, and they see the command as usual.
@@ -52,15 +60,30 @@ func (shortcut) DialHook(next redis.DialHook) redis.DialHook { return next }
 
 func (s shortcut) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, cmd redis.Cmder) error {
-		if c, ours := cmd.(*once); ours && c.quick {
+		if isQuick(cmd) {
 			return s.quick.Process(ctx, cmd)
 		}
 		return next(ctx, cmd)
 	}
 }
 
-func (shortcut) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return next
+func (s shortcut) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	pipes := sync.Pool{New: func() any { return s.quick.Pipeline() }}
+	return func(ctx context.Context, cmds []redis.Cmder) error {
+		if !slices.ContainsFunc(cmds, isQuick) {
+			return next(ctx, cmds)
+		}
+		p := pipes.Get().(redis.Pipeliner)
+		defer pipes.Put(p)
+		_ = p.BatchProcess(ctx, cmds...) // This only queues them.
+		_, err := p.Exec(ctx)
+		return err
+	}
+}
+
+func isQuick(cmd redis.Cmder) bool {
+	c, ours := cmd.(*once)
+	return ours && c.quick
 }
 
 var shortened sync.Map // clients that have a shortcut: one serves all stores on a client

@@ -1,0 +1,111 @@
+package lane
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+)
+
+// flight is a batch on its way to the server. It is reused unless its timer has fired.
+type flight struct {
+	lane  *lane
+	batch []*Request
+	quick bool // A caller sends the batch.
+	sent  time.Time
+	limit *time.Timer     // It gives the batch up, because a hook or a client without time-outs may never return.
+	ctx   context.Context // It ends when limit fires.
+	pipe  redis.Pipeliner // It belongs to the lane's quick client.
+}
+
+func (l *lane) newFlight() *flight {
+	ctx, cancel := context.WithCancel(context.Background())
+	f := &flight{lane: l, ctx: ctx}
+	f.limit = time.AfterFunc(answerWithin, func() { cancel(); f.land(overdue) })
+	f.limit.Stop()
+	if l.quick != nil {
+		f.pipe = l.quick.Pipeline()
+	}
+	return f
+}
+
+// send sends the batch and wakes its callers. Only a lone request uses the context of its caller.
+// Otherwise that caller could cancel the requests of others, and they would appear in its trace.
+func (f *flight) send(ctx context.Context) {
+	if len(f.batch) != 1 {
+		ctx = f.ctx
+	}
+	timed := !f.quick || len(f.batch) > 1
+	if !f.quick {
+		f.limit.Reset(answerWithin)
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), answerWithin)
+		defer cancel()
+	} else if timed {
+		f.limit.Reset(quickWithin) // The read limit does not cover the wait for a connection.
+	}
+	s := overdue // It stays so if a hook calls runtime.Goexit.
+	defer func() {
+		if !timed || f.limit.Stop() {
+			f.land(s)
+			f.lane.flights.Put(f)
+		}
+	}()
+	failUnanswered(f.batch, storekit.Call(Panicked, func() error { f.process(ctx); return nil }))
+	if !f.quick || !slices.ContainsFunc(f.batch, timedOut) || ctx.Err() != nil {
+		s = answered
+	}
+}
+
+// process passes the batch to go-redis. The commands keep their errors.
+func (f *flight) process(ctx context.Context) {
+	l, rdb := f.lane, f.lane.rdb
+	if f.quick {
+		rdb = l.quick
+	}
+	for _, q := range f.batch {
+		q.cmd.quick = f.quick
+	}
+	switch cluster, is := rdb.(*redis.ClusterClient); {
+	case is && l.replicas > 0:
+		l.sendToNodes(ctx, cluster, f.batch)
+	case len(f.batch) == 1 && !f.batch[0].Confirm:
+		_ = rdb.Process(ctx, f.batch[0].cmd)
+	case f.quick:
+		l.sendAll(ctx, f.pipe, f.batch)
+	default:
+		l.sendAll(ctx, rdb.Pipeline(), f.batch)
+	}
+}
+
+// land records how the flight ended, calls the next sender and wakes the callers.
+func (f *flight) land(s signal) {
+	l, now := f.lane, time.Now()
+	l.mu.Lock()
+	switch {
+	case s == overdue && f.quick:
+		s = stalled
+		if !now.Before(l.noQuick) { // One stall counts once, however many batches it hits.
+			l.noQuick = now.Add(quickPause << min(l.failures, quickPauses))
+			l.failures++
+		}
+	case s == overdue:
+		l.queue.expire(now.Add(-answerWithin / 2)) // Younger requests go with the next batch.
+	case len(f.batch) > 0:
+		l.lastAt, l.took, l.patience = now, max(now.Sub(f.sent), 1), slowAfter
+		if err := f.batch[0].cmd.Err(); err == nil && f.quick {
+			l.failures = 0
+		} else if err != nil && NeverSent(err) || slices.ContainsFunc(f.batch, unconfirmed) {
+			l.patience = downAfter
+		}
+	}
+	l.flying--
+	l.callLocked(context.Background(), now)
+	l.mu.Unlock()
+	for _, q := range f.batch {
+		q.done <- s
+	}
+}

@@ -1,0 +1,233 @@
+package lane
+
+import (
+	"context"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+)
+
+var bothSenders = map[string]func(*testing.T, func()) (*lane, *fakeServer){"callers": promptLane, "workers": fakeLane}
+
+// promptLane is a lane whose callers send, because its server has just answered promptly.
+func promptLane(t *testing.T, answer func()) (*lane, *fakeServer) {
+	t.Helper()
+	l, s := fakeLane(t, answer)
+	l.quick = l.rdb.(struct{ redis.UniversalClient }).UniversalClient.(*redis.Client)
+	l.took, l.lastAt = 1, time.Now()
+	return l, s
+}
+
+// resume lets a lane go on that was held up with flying = maxWidth.
+func resume(l *lane) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.flying = 0
+	l.callLocked(context.Background(), time.Now())
+}
+
+// askTogether makes one batch of three requests. The first one has the given context.
+func askTogether(ctx context.Context, t *testing.T, l *lane) (first <-chan outcome, others []<-chan outcome) {
+	t.Helper()
+	l.flying = maxWidth
+	first = ask(ctx, l, releaseScript.fresh())
+	_, others = askAll(t, l, 2)
+	resume(l)
+	synctest.Wait()
+	return first, others
+}
+
+func onACaller() bool { return strings.Contains(string(debug.Stack()), "(*lane).do(") }
+
+func TestWhoSendsABatch(t *testing.T) {
+	for name, tc := range map[string]struct {
+		requests int
+		prepare  func(*lane, *Request)
+		caller   bool
+	}{
+		"a lone request":   {1, func(*lane, *Request) {}, true},
+		"a full batch":     {maxBatch, func(*lane, *Request) {}, true},
+		"a backlog":        {maxBacklogBatch + 1, func(*lane, *Request) {}, false},
+		"renewals":         {2, func(_ *lane, q *Request) { q.Patient = true }, false},
+		"a slow link":      {2, func(l *lane, _ *Request) { l.took = quickBelow }, false},
+		"after a silence":  {2, func(l *lane, _ *Request) { l.lastAt = time.Now().Add(-quickRecent) }, false},
+		"with replicas":    {2, func(l *lane, _ *Request) { l.replicas = 1 }, false},
+		"one without WAIT": {1, func(l *lane, _ *Request) { l.replicas = 1 }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, _ := promptLane(t, func() {})
+				l.flying = maxWidth
+				var first *Request
+				for i := range tc.requests {
+					q := releaseScript.fresh()
+					tc.prepare(l, q)
+					ask(t.Context(), l, q)
+					if i == 0 {
+						first = q
+					}
+				}
+				resume(l)
+				idle(t, l)
+				assert.Equal(t, tc.caller, first.cmd.quick)
+			})
+		})
+	}
+}
+
+func TestACallerSendsItsBatchOnItsOwnGoroutine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, server := promptLane(t, func() { assert.True(t, onACaller()) })
+		first, others := askTogether(t.Context(), t, l)
+		for _, done := range append(others, first) {
+			assert.Equal(t, outcome{true, nil, 0}, <-done)
+		}
+		assert.Equal(t, []int{3}, server.batches)
+		idle(t, l)
+	})
+}
+
+func TestOnlyALoneRequestCarriesTheValuesOfItsCaller(t *testing.T) {
+	type trace struct{}
+	for name, open := range bothSenders {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, server := open(t, func() {})
+				ctx := context.WithValue(t.Context(), trace{}, "mine")
+				<-ask(ctx, l, releaseScript.fresh())
+				assert.Equal(t, "mine", server.ctx.Value(trace{}))
+				askTogether(ctx, t, l)
+				assert.Nil(t, server.ctx.Value(trace{}))
+			})
+		})
+	}
+}
+
+func TestACancelledSenderFailsNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, server := promptLane(t, func() { time.Sleep(time.Millisecond) })
+		ctx, cancel := context.WithCancel(t.Context())
+		first, others := askTogether(ctx, t, l)
+		cancel()
+		assert.NoError(t, server.ctx.Err(), "go-redis goes on waiting for a connection")
+		for _, done := range append(others, first) {
+			assert.Equal(t, outcome{true, nil, time.Millisecond}, <-done)
+		}
+		idle(t, l)
+	})
+}
+
+func TestACancelledSenderWaitsForAConnectionNoLongerThanTheShortLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, server := promptLane(t, nil)
+		server.answer = func() { <-server.ctx.Done() }
+		ctx, cancel := context.WithCancel(t.Context())
+		first, others := askTogether(ctx, t, l)
+		cancel()
+		assert.Equal(t, outcome{true, context.Canceled, quickWithin}, <-first)
+		for _, done := range others {
+			assert.Equal(t, outcome{true, errStuck, quickWithin}, <-done)
+		}
+		idle(t, l)
+	})
+}
+
+// The caller may notice either its promotion or its cancellation first, so this is tried many times.
+func TestACancelledCallerPassesItsPromotionOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for range 32 {
+			l, server := promptLane(t, func() {})
+			l.flying = maxWidth
+			ctx, cancel := context.WithCancel(t.Context())
+			cancel()
+			gate := gatedContext{ctx, make(chan struct{})}
+			first := ask(gate, l, releaseScript.fresh())
+			_, others := askAll(t, l, 2)
+			resume(l)
+			close(gate.open)
+			assert.Equal(t, outcome{false, context.Canceled, 0}, <-first)
+			for _, done := range others {
+				assert.Equal(t, outcome{true, nil, 0}, <-done)
+			}
+			assert.Equal(t, []int{2}, server.batches)
+			idle(t, l)
+		}
+	})
+}
+
+// gatedContext holds its caller up just before it waits.
+type gatedContext struct {
+	context.Context
+	open chan struct{}
+}
+
+func (c gatedContext) Done() <-chan struct{} {
+	<-c.open
+	return c.Context.Done()
+}
+
+func TestAStallEndsTheBatchesOfCallersAndPausesThemOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		thaw := make(chan struct{})
+		l, _ := promptLane(t, func() { <-thaw })
+		l.flying = maxWidth
+		_, done := askAll(t, l, 2*maxBatch)
+		resume(l)
+		time.Sleep(quickWithin)
+		synctest.Wait()
+		assert.Len(t, done[1], 1, "the others do not wait for their sender")
+		close(thaw)
+		for i := range done {
+			assert.Equal(t, outcome{true, errStuck, quickWithin}, <-done[i], i)
+		}
+		byCaller := func() bool {
+			q := releaseScript.fresh()
+			assert.Equal(t, outcome{true, nil, 0}, <-ask(t.Context(), l, q))
+			return q.cmd.quick
+		}
+		time.Sleep(quickPause - time.Nanosecond)
+		assert.False(t, byCaller())
+		time.Sleep(time.Nanosecond)
+		assert.True(t, byCaller())
+		idle(t, l)
+	})
+}
+
+func TestAHookThatPanicsFailsItsBatchOnly(t *testing.T) {
+	for name, open := range bothSenders {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, server := open(t, func() { panic("boom") })
+				first, others := askTogether(t.Context(), t, l)
+				for i, done := range append(others, first) {
+					assert.Equal(t, outcome{true, nil, 0}, <-done)
+					assert.True(t, storekit.IsPanic(server.sent[i].Err()))
+				}
+				idle(t, l)
+			})
+		})
+	}
+}
+
+func TestAHookThatEndsTheSendersGoroutineStrandsNobody(t *testing.T) {
+	for name, want := range map[string]error{"callers": errStuck, "workers": ErrUnanswered} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l, _ := bothSenders[name](t, runtime.Goexit)
+				_, others := askTogether(t.Context(), t, l)
+				for _, done := range others {
+					assert.Equal(t, outcome{true, want, 0}, <-done)
+				}
+				assert.Zero(t, look(l))
+			})
+		})
+	}
+}
