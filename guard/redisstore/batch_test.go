@@ -251,9 +251,10 @@ func TestARequestCancelledBeforeItWasSentIsNeverSent(t *testing.T) {
 	}
 }
 
-// staller withholds the answers to the first batch that a caller sends, until that batch is given up.
+// staller withholds the answers to the first batch with a release that a caller sends, until it is given up.
 type staller struct {
 	sends
+	acquire string // This is the SHA-1 of the script.
 	stalled atomic.Bool
 	held    sends
 }
@@ -262,7 +263,8 @@ func (s *staller) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proc
 	return s.sends.ProcessPipelineHook(func(ctx context.Context, cmds []redis.Cmder) error {
 		err := next(ctx, cmds)
 		_, byWorker := ctx.Deadline()
-		if !byWorker && err == nil && cmds[0].Name() == "evalsha" && s.stalled.CompareAndSwap(false, true) {
+		releases := slices.ContainsFunc(cmds, func(cmd redis.Cmder) bool { return !slices.Contains(cmd.Args(), any(s.acquire)) })
+		if !byWorker && releases && err == nil && cmds[0].Name() == "evalsha" && s.stalled.CompareAndSwap(false, true) {
 			s.held.note(cmds...)
 			<-ctx.Done()
 		}
@@ -274,7 +276,7 @@ func (s *staller) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proc
 func TestEveryRequestOfAStalledBatchIsRepeated(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
-	rdb, hook := s.Client(t), &staller{}
+	rdb, hook := s.Client(t), &staller{acquire: sha(t, "acquire")}
 	load(t, rdb)
 	rdb.AddHook(hook)
 	store := newStore(t, rdb)
