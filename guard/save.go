@@ -68,9 +68,9 @@ func load(ctx context.Context, n Name) (saved Saved, err error) {
 }
 
 func (g *core) read(ctx context.Context, name string, l Lease) (saved Saved, err error) {
-	saver, err := g.saver()
-	if err != nil {
-		return saved, err
+	saver, ok := As[Saver](g.store)
+	if !ok {
+		return saved, errNoSaver
 	}
 	err = g.insist(ctx, name, func(ctx context.Context) (err error) {
 		saved, err = saver.Load(ctx, l)
@@ -123,11 +123,11 @@ func (c *call) protectRecord(ctx context.Context) error {
 }
 
 // save writes under c's lease, and repeats the request with the same version until it is answered.
-func (c *call) save(ctx context.Context, text string, keep time.Duration) error {
+func (c *call) save(ctx context.Context, text string, keep time.Duration) (err error) {
 	g := c.guard
-	saver, err := g.saver()
-	if err != nil {
-		return err
+	saver, ok := As[Saver](g.store)
+	if !ok {
+		return errNoSaver
 	}
 	if c.currentLease().Name != c.name {
 		return errRenamed
@@ -185,10 +185,3 @@ var (
 	errStaleRead = fmt.Errorf("%w: the store refuses to save under a lease that still stands; "+
 		"it reads from a server that lags, or a layer changes names or owners but not in Save", ErrUnavailable)
 )
-
-func (g *core) saver() (Saver, error) {
-	if saver, ok := As[Saver](g.store); ok {
-		return saver, nil
-	}
-	return nil, errNoSaver
-}
