@@ -139,10 +139,7 @@ func (c *call) innerCause() error {
 			*earliest = t
 		}
 	}
-	if first.err != nil {
-		return first.err
-	}
-	return cmp.Or(c.outerRefusal(), maxHold.err)
+	return cmp.Or(first.err, c.outerRefusal(), maxHold.err)
 }
 
 // passOn hands the troubles inside c's work to the work around it, and reports whether there are any.

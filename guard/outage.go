@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -26,10 +27,7 @@ func (e *outageError) Error() string {
 
 // Unwrap returns the cause, or ErrUnavailable.
 func (e *outageError) Unwrap() error {
-	if e.cause == nil {
-		return ErrUnavailable
-	}
-	return e.cause
+	return cmp.Or(e.cause, ErrUnavailable)
 }
 
 // outage describes the attempts since a time. A single quick failure is returned as it is.
