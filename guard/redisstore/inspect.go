@@ -153,13 +153,18 @@ func holderOf(kind, text string, s guard.State) seen {
 		s.Rests, s.Value, s.Token = true, value, madeUp(value)
 		return seen{State: s, rests: text}
 	}
+	return leaseOf(text, s)
+}
+
+// leaseOf adds to s what the value of an exclusive lease says.
+func leaseOf(text string, s guard.State) seen {
 	h, ours := parseValue(text)
 	if !ours {
 		s.Foreign = true
 		return seen{State: s}
 	}
 	s.Holder, s.Trace, s.Token, s.Kept = h.label, h.trace, h.token, h.kept
-	s.Age = h.age(s.Time)
+	s.Age = max(s.Time.Sub(timeOf(h.token)), 1) // The token was the server's clock at the grant, or a little ahead of it.
 	if text[0] == '~' {
 		s.Rests = true
 		return seen{State: s, rests: text}
