@@ -119,10 +119,8 @@ func isOutOfMemory(err error) bool { return strings.Contains(err.Error(), "OOM c
 
 // neverBetter reports whether the client itself will fail in the same way again.
 func neverBetter(err error) bool {
-	var (
-		verify *tls.CertificateVerificationError
-		plain  tls.RecordHeaderError
-	)
-	return errors.Is(err, redis.ErrClosed) || storekit.IsPanic(err) || errors.As(err, &verify) ||
-		errors.As(err, &plain) && !isPlainRefusal(err) || isTLSRejection(err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, plain := errors.AsType[tls.RecordHeaderError](err)
+	return errors.Is(err, redis.ErrClosed) || storekit.IsPanic(err) || untrusted ||
+		plain && !isPlainRefusal(err) || isTLSRejection(err)
 }
