@@ -3,9 +3,11 @@ package redisstore_test
 import (
 	"context"
 	"math"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -37,7 +39,10 @@ func TestAnUncontendedCallIsTwoRoundTrips(t *testing.T) {
 func TestAnUncontendedCallAllocatesLittle(t *testing.T) {
 	rdb := redistest.Start(t).Client(t, redistest.Unhurried)
 	g := newGuard(t, rdb)
-	name := g.Name("x")
+	name, limit := g.Name("x"), 16.0
+	if !strings.HasPrefix(redis.Version(), "9.22.") {
+		limit += 4 // go-redis 9.24 allocates twice more for each command.
+	}
 	for how, ctx := range map[string]context.Context{"background": context.Background(), "cancellable": t.Context()} {
 		allocs := math.Inf(1)
 		for range 200 { // others allocate too, and the race detector empties pools
@@ -47,7 +52,7 @@ func TestAnUncontendedCallAllocatesLittle(t *testing.T) {
 				}
 			}))
 		}
-		assert.LessOrEqual(t, allocs, 26.0, how) // 22 with go-redis 9.22, 26 with 9.24
+		assert.LessOrEqual(t, allocs, limit, how)
 		t.Logf("%s: %v allocations", how, allocs)
 	}
 }
