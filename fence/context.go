@@ -18,12 +18,13 @@ type granted struct {
 	index map[string]*granted // all grants of the context by name; only By sets it
 }
 
-// grantKey is known to package guard, whose contexts make their grant only when it is asked for.
-var grantKey any = (*Grant)(nil)
+// grantKey has no name of its own, so that package guard can recognize it. Its contexts make their
+// grant only when it is asked for.
+type grantKey = [0]Grant
 
 // Value gives the grant to innermost.
 func (c *granted) Value(key any) any {
-	if key == grantKey {
+	if key == (grantKey{}) {
 		return c
 	}
 	return c.Context.Value(key)
@@ -33,7 +34,7 @@ func (c *granted) Value(key any) any {
 func (c *granted) String() string { return fmt.Sprintf("%v.fence(%v)", c.Context, c.grant) }
 
 func innermost(ctx context.Context) *granted {
-	c, _ := ctx.Value(grantKey).(*granted)
+	c, _ := ctx.Value(grantKey{}).(*granted)
 	return c
 }
 

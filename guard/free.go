@@ -11,7 +11,7 @@ import (
 
 // This file is the life of a call whose lock is free, from top to bottom: the call enters the name,
 // asks the store, runs the work and releases. All of that happens on the caller's goroutine, and
-// without a queue or a timer.
+// without a queue. It starts no timer either, unless the caller has set a wait limit or MaxHold.
 //
 // Every call starts here. A second caller, a refusal, an error or silence gives the name a queue (see
 // [call.queue]), and the call goes on in line.go, ask.go and release.go.
@@ -91,13 +91,14 @@ func (c *call) enter(now renew.Moment) error {
 // during the request.
 func (c *call) ask(asked renew.Moment) (err error) {
 	g, r := c.guard, c.request("")
-	ctx, deadline := c.work, asked.Add(c.repeat())
-	if c.wait >= 0 && c.patience() <= deadline.Sub(c.began) {
-		deadline = c.began.Add(c.patience())
-		ctx = &limited{ctx, deadline}
+	ctx := c.work
+	if c.wait >= 0 { // Only package context can give a deadline to the contexts that a store derives from this one.
+		var stop context.CancelFunc
+		ctx, stop = context.WithDeadlineCause(ctx, c.began.Add(c.patience()), errOver)
+		defer stop()
 	}
 	c.attempts++
-	g.watch(c, deadline)
+	g.watch(c, asked.Time, c.repeat())
 	var lease Lease
 	g.unlocked(func() {
 		r.Owner = newOwner()
@@ -197,7 +198,7 @@ func (c *call) release(l *Lease, began, now time.Time) (err error) {
 	}
 	var trip time.Duration
 	defer func() { g.releasing.Leave(trip, l.TTL, err != nil && c.answerWithin(l, began, time.Now()) <= 0) }()
-	g.watch(c, now.Add(c.answerWithin(l, began, now)))
+	g.watch(c, now, c.answerWithin(l, began, now))
 	g.unlocked(func() { err = g.store.Release((*releasing)(c), l.restingSince(began)) })
 	g.unwatch(c)
 	if !released(err) {

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/retry"
 )
 
 // idleStore grants every request, and neither reads the clock nor allocates.
@@ -54,89 +55,77 @@ func TestAFreeLockAllocatesAtMostFiveTimes(t *testing.T) {
 	assert.LessOrEqual(t, least, 5.0)
 }
 
-// stalling is a store that answers one verb only when its context ends, and hands over that context.
-type stalling struct {
-	guard.Store
-	verb string
-	seen func(context.Context)
-}
-
-func (s stalling) stall(ctx context.Context) error {
-	s.seen(ctx)
-	<-ctx.Done()
-	return context.Cause(ctx)
-}
-
-func (s stalling) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
-	if s.verb == "acquire" {
-		return guard.Lease{}, s.stall(ctx)
-	}
-	return s.Store.Acquire(ctx, r)
-}
-
-func (s stalling) Release(ctx context.Context, l guard.Lease) error {
-	if s.verb == "release" && ctx.Value(callerKey{}) != nil {
-		return s.stall(ctx)
-	}
-	return s.Store.Release(ctx, l)
-}
-
 type callerKey struct{}
 
-// One timer serves all requests, whose limits come in any order.
+// One timer serves all requests, whose limits come in any order. A silent acquisition is repeated after 10 s.
 func TestEachSilentRequestEndsAtItsOwnLimit(t *testing.T) {
-	for _, verb := range []string{"acquire", "release"} {
-		synctest.Test(t, func(t *testing.T) {
-			g, err := guard.New(stalling{memstore.New(), verb, func(context.Context) {}})
-			require.NoError(t, err)
-			random, ctx := rand.New(rand.NewPCG(1, 2)), context.WithValue(t.Context(), callerKey{}, true)
-			var calls sync.WaitGroup
-			for i := range 200 {
-				delay, limit := time.Duration(random.Int64N(int64(time.Second))), time.Millisecond+time.Duration(random.Int64N(int64(time.Second/3)))
-				calls.Go(func() {
-					time.Sleep(delay)
-					began := time.Now()
-					err := guard.Do(ctx, g.With(guard.ReleaseWithin(limit)).Name(strconv.Itoa(i)).Wait(limit), nothing)
-					assert.Equal(t, limit, time.Since(began), verb)
-					assert.Equal(t, verb == "acquire", errors.Is(err, guard.ErrUnavailable), "%s: %v", verb, err)
-				})
+	synctest.Test(t, func(t *testing.T) {
+		store, random := memstore.New(), rand.New(rand.NewPCG(1, 2))
+		f := &faults{Store: store}
+		var silent sync.Map // It has the names whose next request of a verb gets no answer.
+		f.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+			if _, is := silent.LoadAndDelete("acquire " + r.Name); is {
+				return guard.Lease{}, hang(ctx)
 			}
-			calls.Wait()
-			require.NoError(t, g.Close(t.Context()))
-		})
-	}
+			return store.Acquire(ctx, r)
+		}
+		f.release = func(ctx context.Context, l guard.Lease) error {
+			if _, is := silent.LoadAndDelete("release " + l.Name); is {
+				return hang(ctx)
+			}
+			return store.Release(ctx, l)
+		}
+		g := newGuard(t, f, guard.Backoff(retry.Constant(time.Millisecond)))
+		var calls sync.WaitGroup
+		for i := range 200 {
+			delay, limit := time.Duration(random.Int64N(int64(12*time.Second))), time.Millisecond+time.Duration(random.Int64N(int64(time.Second/3)))
+			verb, want := "release", limit
+			if i%2 == 0 {
+				verb, want = "acquire", 10*time.Second+2*time.Millisecond
+			}
+			silent.Store(verb+" "+strconv.Itoa(i), nil)
+			calls.Go(func() {
+				time.Sleep(delay)
+				began := time.Now()
+				assert.NoError(t, guard.Do(t.Context(), g.With(guard.ReleaseWithin(limit)).Name(strconv.Itoa(i)), nothing))
+				assert.Equal(t, want, time.Since(began), verb)
+			})
+		}
+		calls.Wait()
+		require.NoError(t, g.Close(t.Context()))
+	})
 }
 
 // Clients and layers read a request's deadline, derive contexts from it, and tell a timeout from a cancellation.
-func TestARequestWithoutATimerHasAnOrdinaryDeadline(t *testing.T) {
-	for verb, limit := range map[string]time.Duration{"acquire": time.Second, "release": time.Second / 2} {
-		synctest.Test(t, func(t *testing.T) {
-			var request, derived context.Context
-			g, err := guard.New(stalling{memstore.New(), verb, func(ctx context.Context) {
-				if request == nil {
-					var stop context.CancelFunc
-					request = ctx
-					derived, stop = context.WithTimeout(ctx, time.Hour)
-					t.Cleanup(stop)
-					assert.NoError(t, ctx.Err(), verb)
-				}
-			}})
-			require.NoError(t, err)
-			ctx, cancel := context.WithCancelCause(context.WithValue(t.Context(), callerKey{}, "caller"))
-			defer cancel(nil)
-			began := time.Now()
-			_, _ = guard.Try(ctx, g.Name("x"), func(context.Context) error { cancel(errors.New("the caller has left")); return nil })
-			synctest.Wait()
-			for _, ctx := range []context.Context{request, derived} {
-				deadline, _ := ctx.Deadline()
-				assert.Equal(t, limit, deadline.Sub(began), verb)
-				assert.Equal(t, context.DeadlineExceeded, ctx.Err(), verb)
-				assert.Equal(t, context.DeadlineExceeded, context.Cause(ctx), verb)
-				assert.Equal(t, "caller", ctx.Value(callerKey{}), verb)
+func TestTheFirstReleaseHasAnOrdinaryDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var request, derived context.Context
+		f := newFaults()
+		f.release = func(ctx context.Context, l guard.Lease) error {
+			if request != nil {
+				return f.Store.Release(ctx, l)
 			}
-			require.NoError(t, g.Close(t.Context()))
-		})
-	}
+			child, stop := context.WithTimeout(ctx, time.Hour)
+			defer stop()
+			request, derived = ctx, child
+			assert.NoError(t, ctx.Err())
+			return hang(child)
+		}
+		g := newGuard(t, f)
+		ctx, cancel := context.WithCancelCause(context.WithValue(t.Context(), callerKey{}, "caller"))
+		defer cancel(nil)
+		began := time.Now()
+		require.NoError(t, guard.Do(ctx, g.Name("x"), func(context.Context) error { cancel(errors.New("the caller has left")); return nil }))
+		synctest.Wait()
+		for _, ctx := range []context.Context{request, derived} {
+			deadline, _ := ctx.Deadline()
+			assert.Equal(t, time.Second/2, deadline.Sub(began))
+			assert.Equal(t, context.DeadlineExceeded, ctx.Err())
+			assert.Equal(t, context.DeadlineExceeded, context.Cause(ctx))
+			assert.Equal(t, "caller", ctx.Value(callerKey{}))
+		}
+		require.NoError(t, g.Close(t.Context()))
+	})
 }
 
 // stepping is a store that calls step during each request.

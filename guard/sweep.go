@@ -3,7 +3,7 @@ package guard
 import (
 	"container/heap"
 	"context"
-	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 )
@@ -25,11 +25,14 @@ type flight struct {
 	watched, late bool
 }
 
-func (g *core) watch(c *call, deadline time.Time) {
-	c.flight = flight{deadline: deadline}
+// watch gives c's request the time limit within, counted from now.
+func (g *core) watch(c *call, now time.Time, within time.Duration) {
+	c.flight = flight{deadline: now.Add(within), late: within <= 0}
 	heap.Push(&g.flights, c)
-	if g.next.IsZero() || deadline.Before(g.next) {
-		g.sweepAt(deadline)
+	if c.flight.late {
+		g.unwatch(c)
+	} else if g.next.IsZero() || c.flight.deadline.Before(g.next) {
+		g.sweepAt(c.flight.deadline)
 	}
 }
 
@@ -95,6 +98,7 @@ var closedChannel = func() chan struct{} { c := make(chan struct{}); close(c); r
 
 func (r *releasing) Deadline() (time.Time, bool) { return r.flight.deadline, true }
 func (r *releasing) Value(key any) any           { return (*call)(r).values().Value(key) }
+func (r *releasing) String() string              { return fmt.Sprintf("release of %q", r.name) }
 
 func (r *releasing) Done() <-chan struct{} {
 	if r.flight.done.Load() == nil {
@@ -114,28 +118,4 @@ func (r *releasing) Err() error {
 		return context.DeadlineExceeded
 	}
 	return context.Canceled
-}
-
-// limited shows the store a wait limit, at which the sweep cancels the embedded context, as a deadline.
-type limited struct {
-	context.Context
-	deadline time.Time
-}
-
-func (l *limited) Deadline() (time.Time, bool) {
-	if outer, ok := l.Context.Deadline(); ok && outer.Before(l.deadline) {
-		return outer, true
-	}
-	return l.deadline, true
-}
-
-// Value hides the embedded context from package context, so that derived contexts get l's error.
-func (l *limited) Value(key any) any { return context.WithoutCancel(l.Context).Value(key) }
-
-func (l *limited) Err() error {
-	err := l.Context.Err()
-	if err != nil && errors.Is(context.Cause(l.Context), errSilent) {
-		return context.DeadlineExceeded
-	}
-	return err
 }

@@ -25,22 +25,18 @@ var (
 func TestAFreeLockReadsTheClockFiveTimesAndStartsNoTimer(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "run", "-overlay", overlay(t), "./testdata").CombinedOutput()
 	require.NoError(t, err, string(out))
-	readings, timers := map[string][]int{}, map[string][]int{}
+	var readings, timers []int
 	for _, call := range strings.Split(string(out), "#")[1:] {
-		verb, _, _ := strings.Cut(call, "\n")
-		readings[verb] = append(readings[verb], strings.Count(call, "reading"))
-		timers[verb] = append(timers[verb], strings.Count(call, "timer"))
+		readings, timers = append(readings, strings.Count(call, "reading")), append(timers, strings.Count(call, "timer"))
 	}
-	for _, verb := range []string{"Do", "Try"} {
-		// The first call starts the shared timers, and they may fire during a few others.
-		require.Len(t, readings[verb], 100)
-		slices.Sort(readings[verb])
-		slices.Sort(timers[verb])
-		assert.Positive(t, readings[verb][0], verb)
-		assert.LessOrEqual(t, readings[verb][75], 5, verb)
-		assert.Zero(t, timers[verb][75], verb)
-	}
-	assert.Positive(t, slices.Max(timers["Do"]), "timers are counted")
+	require.Len(t, readings, 100)
+	assert.Positive(t, slices.Min(readings))
+	assert.Positive(t, timers[0], "the first call starts the shared timers")
+	// Those may fire during a few other calls.
+	slices.Sort(readings)
+	slices.Sort(timers)
+	assert.LessOrEqual(t, readings[75], 5)
+	assert.Zero(t, timers[75])
 }
 
 // overlay writes the changed sources, and returns the file that lists them for the go command.

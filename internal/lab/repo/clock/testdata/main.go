@@ -1,4 +1,4 @@
-// This program prints the name of a verb, and then takes a free lock with it, on a store that does nothing.
+// This program takes a free lock on a store that does nothing, and prints # before each call.
 package main
 
 import (
@@ -21,11 +21,8 @@ func main() {
 	check(err)
 	ctx, name, nothing := context.Background(), g.Name("x"), func(context.Context) error { return nil }
 	for range 100 {
-		println("#Do")
+		println("#")
 		check(guard.Do(ctx, name, nothing))
-		println("#Try")
-		_, err = guard.Try(ctx, name, nothing)
-		check(err)
 	}
 }
 
