@@ -69,6 +69,8 @@ func (e *engine) releaseByScript(ctx context.Context, l *guard.Lease, node strin
 	res, err := e.call(ctx, &e.access.release, l.Name, q)
 	if ask && nativeCommands[res.answer.value] != nil {
 		e.natives.Store(node, native{command: nativeCommands[res.answer.value]})
+	} else if ask && err != nil { // The node has not answered the question.
+		e.natives.Delete(node)
 	}
 	return res, err
 }

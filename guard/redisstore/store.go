@@ -230,7 +230,7 @@ func (s *Store) release(ctx context.Context, l guard.Lease) error {
 	switch {
 	case res.answer.kind == 'D' || l.Token == 0:
 		return nil
-	case !resent && !res.unknown:
+	case !resent && !res.unknown, res.answer.value == guard.LostForced:
 		return res.answer.lost(l)
 	case l.Value == "": // An unanswered copy of this release may have ended the lease.
 		return nil

@@ -1,7 +1,7 @@
 -- Gives a name back, or abandons an owner, and calls the next one.
 -- ARGV 1 owner  2 trace|label  3 '1' = an acquire of this owner may still be on its way
 --      4 the name stays taken for this long, ms, or 0  5 what others are told meanwhile: '' or "=" and a result
--- "D" done    "N" it was over    "O" another has the name alone
+-- "D" done    "N" it was over    "O" another has the name alone    Both are followed by " forced" after a break.
 local mine = false
 if v then
   mine = string.sub(v, 2, 24) == own .. '|'
@@ -18,8 +18,9 @@ elseif kind == 'zset' then
   mine = till and tonumber(till) > ms
   if till then redis.call('ZREM', KEYS[1], member) end
 end
+local forced = not mine and redis.pcall('GET', KEYS[5]) == 'forced'
 if ARGV[3] == '1' then
-  redis.call('SET', KEYS[5], '1', 'PX', 60000)
+  redis.call('SET', KEYS[5], forced and 'forced' or '1', 'PX', 60000)
   beBusy(ms + 60000)
 end
 if busy > ms then
@@ -28,4 +29,4 @@ if busy > ms then
   local w = first()
   if w and (fits(w[2]) or mine and ARGV[4] ~= '0') then call(w) end -- or it learns what rests there
 end
-return say(mine and 'D' or v and 'O' or 'N')
+return say(mine and 'D' or (v and 'O' or 'N') .. (forced and ' forced' or ''))

@@ -1,6 +1,7 @@
 package lane
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -49,6 +50,9 @@ func timedOut(q *Request) bool {
 	err := q.cmd.Err()
 	return err != nil && IsTimeout(err) && !NeverSent(err)
 }
+
+// mayHaveLeft is false if q's context ended first. go-redis heeds that only until it has a connection.
+func mayHaveLeft(q *Request) bool { return q.Repeated || !errors.Is(q.cmd.Err(), context.Canceled) }
 
 // IsTimeout reports whether no answer came in time.
 func IsTimeout(err error) bool {

@@ -10,22 +10,25 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
-// flight is a batch on its way to the server. It is reused unless its timer has fired.
+// flight is a batch on its way to the server. It is reused unless one of its timers has fired.
 type flight struct {
 	lane  *lane
 	batch []*Request
 	quick bool // A caller sends the batch.
 	sent  time.Time
 	limit *time.Timer     // It gives the batch up, because a hook or a client without time-outs may never return.
-	ctx   context.Context // It ends when limit fires.
+	hurry *time.Timer     // It ends a caller's wait for a connection, which the read limit does not cover.
+	ctx   context.Context // It ends when hurry fires.
 	pipe  redis.Pipeliner // It belongs to the lane's quick client.
 }
 
 func (l *lane) newFlight() *flight {
 	ctx, cancel := context.WithCancel(context.Background())
 	f := &flight{lane: l, ctx: ctx}
-	f.limit = time.AfterFunc(answerWithin, func() { cancel(); f.land(overdue) })
+	f.limit = time.AfterFunc(answerWithin, func() { f.land(overdue) })
+	f.hurry = time.AfterFunc(quickWithin, cancel)
 	f.limit.Stop()
+	f.hurry.Stop()
 	if l.quick != nil {
 		f.pipe = l.quick.Pipeline()
 	}
@@ -45,18 +48,24 @@ func (f *flight) send(ctx context.Context) {
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), answerWithin)
 		defer cancel()
 	} else if timed {
-		f.limit.Reset(quickWithin) // The read limit does not cover the wait for a connection.
+		f.hurry.Reset(quickWithin)
+		f.limit.Reset(quickWithin + quickBelow)
 	}
 	s := overdue // It stays so if a hook calls runtime.Goexit.
 	defer func() {
+		reusable := !f.quick || !timed || f.hurry.Stop()
 		if !timed || f.limit.Stop() {
-			f.land(s)
-			f.lane.flights.Put(f)
+			if f.land(s); reusable {
+				f.lane.flights.Put(f)
+			}
 		}
 	}()
 	failUnanswered(f.batch, storekit.Call(Panicked, func() error { f.process(ctx); return nil }))
-	if !f.quick || !slices.ContainsFunc(f.batch, timedOut) || ctx.Err() != nil {
+	switch {
+	case !f.quick, !timed && ctx.Err() != nil, !slices.ContainsFunc(f.batch, timedOut) && ctx.Err() == nil:
 		s = answered
+	case !slices.ContainsFunc(f.batch, mayHaveLeft):
+		s = unsent
 	}
 }
 
@@ -86,8 +95,10 @@ func (f *flight) land(s signal) {
 	l, now := f.lane, time.Now()
 	l.mu.Lock()
 	switch {
-	case s == overdue && f.quick:
-		s = stalled
+	case s != answered && f.quick:
+		if s == overdue {
+			s = stalled
+		}
 		if !now.Before(l.noQuick) { // One stall counts once, however many batches it hits.
 			l.noQuick = now.Add(quickPause << min(l.failures, quickPauses))
 			l.failures++

@@ -181,12 +181,12 @@ func TestAStallEndsTheBatchesOfCallersAndPausesThemOnce(t *testing.T) {
 		l.flying = maxWidth
 		_, done := askAll(t, l, 2*maxBatch)
 		resume(l)
-		time.Sleep(quickWithin)
+		time.Sleep(quickWithin + quickBelow)
 		synctest.Wait()
 		assert.Len(t, done[1], 1, "the others do not wait for their sender")
 		close(thaw)
 		for i := range done {
-			assert.Equal(t, outcome{true, errStuck, quickWithin}, <-done[i], i)
+			assert.Equal(t, outcome{true, errStuck, quickWithin + quickBelow}, <-done[i], i)
 		}
 		byCaller := func() bool {
 			q := releaseScript.fresh()

@@ -46,6 +46,7 @@ const (
 	answered signal = iota // The command holds its reply or its error.
 	promoted               // The caller has to send the next batch.
 	stalled                // A caller's batch was given up.
+	unsent                 // A caller's batch got no connection in time.
 	overdue                // A worker's batch was given up.
 	expired                // The request was given up before it was sent.
 )
@@ -107,12 +108,12 @@ func (l *lane) do(ctx context.Context, q *Request, now time.Time) (sent, stuck b
 	}
 	switch {
 	case s != answered && ctx.Err() != nil:
-		return s != expired && !l.withdraw(q), false, context.Cause(ctx)
+		return s != expired && s != unsent && !l.withdraw(q), false, context.Cause(ctx)
 	case s == overdue || s == expired:
 		return s == overdue, false, ErrUnanswered
 	}
 	l.signals.Put(q.done)
-	return true, s == stalled, nil
+	return s != unsent, s != answered, nil
 }
 
 // withdraw takes q back if it was not sent yet. If its caller was promoted, another sender is called.

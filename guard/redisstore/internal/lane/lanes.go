@@ -43,8 +43,8 @@ func (l *Lanes) Get(s *Script) *Request {
 
 // Do sends q and waits for its answer or the end of ctx, and no longer than some 10 s.
 // sent is false if q never left and never will. After an error q must not be used again.
-// stuck is true if q was given up at the short limit of a batch that a caller sent. Its outcome
-// is then unknown and must not be read, but a copy from [Request.Again] may be sent.
+// stuck is true if q was given up at the short limit of a batch that a caller sent. Its answer
+// must then not be read, but a copy from [Request.Again] may be sent.
 func (l *Lanes) Do(ctx context.Context, q *Request, now time.Time) (sent, stuck bool, err error) {
 	return l.of(q).do(ctx, q, now)
 }

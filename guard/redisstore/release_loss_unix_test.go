@@ -1,0 +1,120 @@
+//go:build unix
+
+package redisstore_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+)
+
+// warmUp makes the store know its server: the scripts, the native command, and that it is prompt.
+func warmUp(t *testing.T, g *guard.Guard) {
+	t.Helper()
+	for range 10 {
+		require.NoError(t, guard.Do(t.Context(), g.Name("warm"), nothing))
+	}
+}
+
+// brokenLocks returns n locks of g that an operator has broken since.
+func brokenLocks(t *testing.T, s *redistest.Server, g *guard.Guard, n int) (locks []*guard.Lock) {
+	t.Helper()
+	operator := newGuard(t, s.Client(t, redistest.Unhurried))
+	for i := range n {
+		l, err := guard.Acquire(context.Background(), g.Name(fmt.Sprint("x", i)))
+		require.NoError(t, err)
+		locks = append(locks, l)
+		name := operator.Name(fmt.Sprint("x", i))
+		state, _, err := guard.Holder(t.Context(), name)
+		require.NoError(t, err)
+		require.NoError(t, guard.Break(t.Context(), name, state.Token))
+	}
+	warmUp(t, g)
+	return locks
+}
+
+// unnoticed releases all locks at once, and counts those that do not report ErrLost.
+func unnoticed(locks []*guard.Lock) int {
+	var n atomic.Int32
+	var wg sync.WaitGroup
+	for _, l := range locks {
+		wg.Go(func() {
+			if !errors.Is(l.Release(), guard.ErrLost) {
+				n.Add(1)
+			}
+		})
+	}
+	wg.Wait()
+	return int(n.Load())
+}
+
+// No release is sent twice here, and no answer is lost: they only wait for a connection.
+func TestALostLeaseIsReportedAfterAWaitForThePool(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	admin := s.Client(t)
+	rdb := s.Client(t, func(o *redis.Options) { o.PoolSize = 1 })
+	locks := brokenLocks(t, s, newGuard(t, rdb), 64)
+	require.NoError(t, admin.FlushAll(t.Context()).Err()) // Nothing shows any more why the leases are gone.
+	go rdb.BLPop(t.Context(), time.Second, "list")
+	eventually(t, "the pool is full", func() bool {
+		return strings.Contains(admin.Info(t.Context(), "clients").Val(), "blocked_clients:1")
+	})
+	time.AfterFunc(100*time.Millisecond, func() { admin.LPush(t.Context(), "list", "x") })
+	assert.Zero(t, unnoticed(locks), "releases of broken leases that returned nil")
+}
+
+// The releases are sent again, and the first copies cannot have ended leases that were broken.
+func TestABrokenLeaseIsReportedAfterAStall(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	locks := brokenLocks(t, s, newGuard(t, s.Client(t)), 64)
+	s.Freeze()
+	time.AfterFunc(60*time.Millisecond, s.Thaw)
+	assert.Zero(t, unnoticed(locks), "releases of broken leases that returned nil")
+}
+
+// The server itself refuses the release for a moment, so the release has certainly not run.
+func TestABrokenLeaseIsReportedAfterARefusedRelease(t *testing.T) {
+	t.Parallel()
+	for server, kind := range map[string]redistest.Kind{"redis": redistest.CurrentRedis, "valkey": redistest.Valkey} {
+		t.Run(server, func(t *testing.T) {
+			s := kind.Start(t)
+			admin := s.Client(t)
+			locks := brokenLocks(t, s, newGuard(t, s.Client(t, redistest.Unhurried)), 1)
+			require.NoError(t, admin.ConfigSet(t.Context(), "min-replicas-to-write", "1").Err()) // NOREPLICAS
+			time.AfterFunc(100*time.Millisecond, func() { admin.ConfigSet(t.Context(), "min-replicas-to-write", "0") })
+			assert.ErrorIs(t, locks[0].Release(), guard.ErrLost)
+		})
+	}
+}
+
+// The release that asks for the native command fails too, which says nothing about the server.
+func TestTheNativeReleaseIsBackAfterAShortOutage(t *testing.T) {
+	t.Parallel()
+	s := redistest.CurrentRedis.Start(t)
+	p := redistest.NewProxy(t, s.Addr())
+	g := newGuard(t, p.Client(t, redistest.Unhurried))
+	warmUp(t, g)
+	require.Positive(t, s.CommandStats()["delex"])
+	require.NoError(t, guard.Do(t.Context(), g.Name("x"), func(context.Context) error {
+		f := p.Answer(redistest.Match{Command: "DELEX EVALSHA EVAL", Times: -1}, "-LOADING Redis is loading the dataset in memory")
+		time.AfterFunc(50*time.Millisecond, f.End)
+		return nil
+	}))
+	s.ResetStats()
+	warmUp(t, g)
+	assert.Positive(t, s.CommandStats()["delex"])
+}
