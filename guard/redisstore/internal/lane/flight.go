@@ -113,10 +113,10 @@ func (f *flight) land(s signal) {
 			l.patience = downAfter
 		}
 	}
-	l.flying--
-	l.callLocked(context.Background(), now)
-	l.mu.Unlock()
 	for _, q := range f.batch {
 		q.done <- s
 	}
+	l.flying--
+	l.callLocked(context.Background(), now) // The goroutine that was woken last runs first.
+	l.mu.Unlock()
 }
