@@ -133,7 +133,7 @@ func (l *lane) withdraw(q *Request) bool {
 	return true
 }
 
-// callLocked calls a sender if the next batch may go. Requests can join that batch until the sender runs.
+// callLocked calls a sender if the next batch may go. Requests can join a caller's batch until it runs.
 func (l *lane) callLocked(ctx context.Context, now time.Time) {
 	n, renewals := l.queue.len(), l.queue.renewals.n > 0
 	room := l.flying < minWidth || l.flying < width && n >= l.lastSize || l.flying < fullWidth && n >= maxBatch
@@ -150,20 +150,25 @@ func (l *lane) callLocked(ctx context.Context, now time.Time) {
 		l.leader.done <- promoted
 		return
 	}
-	expectsMore := n < maxBatch && (renewals || l.lastSize > 1)
+	if !renewals || n >= maxBatch { // No other batch could go while a worker waits for a processor.
+		go l.takeLocked(nil).send(ctx)
+		return
+	}
 	go func() {
-		if expectsMore {
-			runtime.Gosched() // Callers that are ready to run can still join the batch.
-		}
+		runtime.Gosched() // Renewals that are due together can still join the batch.
 		l.take(nil).send(ctx)
 	}()
 }
 
 // take returns the next batch for the sender that was called. The leader is nil for a worker.
 func (l *lane) take(leader *Request) *flight {
-	f := l.flights.Get().(*flight)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.takeLocked(leader)
+}
+
+func (l *lane) takeLocked(leader *Request) *flight {
+	f := l.flights.Get().(*flight)
 	f.quick, f.sent, f.batch = leader != nil, l.lastGo, f.batch[:0]
 	switch others := &l.queue.others; {
 	case f.quick:
