@@ -72,7 +72,7 @@ func Disturb(r *rand.Rand, links []*link.Link, fault Fault, lasts, late time.Dur
 func swallow(links []*redistest.Proxy, within time.Duration) bool {
 	var faults []*redistest.Fault
 	for _, l := range links {
-		faults = append(faults, l.Swallow(redistest.Match{Command: "EVALSHA EVAL"}))
+		faults = append(faults, l.Swallow(redistest.Match{Command: "EVALSHA EVAL DELEX DELIFEQ"}))
 	}
 	time.Sleep(within)
 	happened := false
