@@ -46,12 +46,14 @@ func (e *engine) releasePlain(ctx context.Context, l *guard.Lease) (result, erro
 	q.Put("-", l.Owner, "|", string(token), "|", l.Trace, "|", cut(l.Label))
 	res, err := e.call(ctx, &e.access.release, l.Name, q)
 	switch {
+	case err == nil && res.native && res.answer.kind == 'D':
+		if !n.worked {
+			e.natives.Store(node, native{command: n.command, worked: true})
+		}
+	case !n.worked && (err != nil || res.native): // An outage or a waiter may be the cause, rather than a proxy.
+		e.natives.Store(node, native{askAt: time.Now().Add(time.Minute)})
 	case err != nil || !res.native: // If it has worked before, the next release asks what has changed.
 		e.natives.CompareAndDelete(node, known)
-	case !n.worked && res.answer.kind == 'D':
-		e.natives.Store(node, native{command: n.command, worked: true})
-	case !n.worked: // A waiter has changed the value, or a proxy sends the command to the wrong server.
-		e.natives.Store(node, native{askAt: time.Now().Add(time.Minute)})
 	}
 	return res, err
 }
@@ -60,8 +62,10 @@ func (e *engine) releasePlain(ctx context.Context, l *guard.Lease) (result, erro
 func (e *engine) releaseByScript(ctx context.Context, l *guard.Lease, node string, ask bool) (result, error) {
 	q := e.lanes.Get(releaseScript)
 	e.putKeys(q, 1, l.Name, "")
+	var asking native
 	if ask {
-		e.natives.Store(node, native{askAt: time.Now().Add(time.Minute)})
+		asking.askAt = time.Now().Add(time.Minute)
+		e.natives.Store(node, asking)
 		q.Put("-", l.Owner, "|", e.prefix, keyStart, l.Name, keyEnds[0])
 	} else {
 		q.Put("-", l.Owner, "|")
@@ -70,7 +74,7 @@ func (e *engine) releaseByScript(ctx context.Context, l *guard.Lease, node strin
 	if ask && nativeCommands[res.answer.value] != nil {
 		e.natives.Store(node, native{command: nativeCommands[res.answer.value]})
 	} else if ask && err != nil { // The node has not answered the question.
-		e.natives.Delete(node)
+		e.natives.CompareAndDelete(node, asking)
 	}
 	return res, err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/redlock"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -117,4 +118,101 @@ func TestTheNativeReleaseIsBackAfterAShortOutage(t *testing.T) {
 	s.ResetStats()
 	warmUp(t, g)
 	assert.Positive(t, s.CommandStats()["delex"])
+}
+
+// graceless lets a fresh node grant at once.
+type graceless struct{ guard.Store }
+
+func (s graceless) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
+	r.Grace = false
+	return s.Store.Acquire(ctx, r)
+}
+
+// dyingNode carries out one release, loses its answer, and is away from then on.
+type dyingNode struct {
+	guard.Store
+	away atomic.Bool
+}
+
+func (s *dyingNode) Release(ctx context.Context, l guard.Lease) error {
+	if !s.away.Swap(true) {
+		_ = s.Store.Release(ctx, l)
+	}
+	return guard.ErrUnavailable
+}
+
+// A Break has reached one node of three, so the lease stands. The first release ends it on the other two.
+func TestABreakOnAMinorityOfARedlockIsNoLoss(t *testing.T) {
+	t.Parallel()
+	var nodes []guard.Store
+	for _, s := range redistest.Nodes(t, 3) {
+		nodes = append(nodes, guard.Stack(newStore(t, s.Client(t, redistest.Unhurried)), func(next guard.Store) guard.Store { return graceless{next} }))
+	}
+	first := nodes[0].(guard.Inspector)
+	nodes[2] = guard.Stack(nodes[2], func(next guard.Store) guard.Store { return &dyingNode{Store: next} })
+	q, err := redlock.New(nodes)
+	require.NoError(t, err)
+	g, err := guard.New(q)
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	assert.NoError(t, guard.Do(ctx, g.Name("x"), func(ctx context.Context) error {
+		for _, node := range nodes {
+			eventually(t, "all nodes have the lease", func() bool {
+				holders, _, _ := node.(guard.Inspector).Inspect(ctx, "x")
+				return len(holders) > 0
+			})
+		}
+		holders, _, err := first.Inspect(ctx, "x")
+		require.NoError(t, err)
+		require.NoError(t, first.Break(ctx, "x", holders[0].Token))
+		_, held, err := guard.Holder(ctx, g.Name("x"))
+		require.True(t, held, "a majority still has the lease")
+		return err
+	}))
+}
+
+// brake pauses after a failed pipeline, and reports the end of the context if that comes first. It never sends twice.
+type brake struct{}
+
+func (brake) DialHook(next redis.DialHook) redis.DialHook          { return next }
+func (brake) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+func (brake) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return func(ctx context.Context, cmds []redis.Cmder) error {
+		err := next(ctx, cmds)
+		if _, answered := errors.AsType[redis.Error](err); err == nil || answered {
+			return err
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+			return err
+		case <-ctx.Done():
+			for _, c := range cmds {
+				c.SetErr(ctx.Err())
+			}
+			return ctx.Err()
+		}
+	}
+}
+
+// The server has carried out a batch of releases, and the connection breaks before the answer.
+func TestASentBatchDoesNotCountAsUnsent(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	load(t, s.Client(t))
+	p := redistest.NewProxy(t, s.Addr())
+	rdb := p.Client(t)
+	rdb.AddHook(brake{})
+	store := newStore(t, rdb)
+	for round := range 5 { // A caller sends only while the machine is prompt.
+		held := leases(t, store, fmt.Sprint("x", round, "/"), 32)
+		f := p.SwallowAndCut(redistest.Match{Command: "EVALSHA", Skip: 4})
+		var releases sync.WaitGroup
+		for _, l := range held {
+			l.Waiters = true // This release needs only one command.
+			releases.Go(func() { assert.NotErrorIs(t, store.Release(t.Context(), l), guard.ErrLost) })
+		}
+		releases.Wait()
+		f.End()
+	}
 }

@@ -40,5 +40,8 @@ func (q *quorum) Release(ctx context.Context, l guard.Lease) error {
 	if why != nil || len(v.leases) >= q.need {
 		return why
 	}
+	if v.reason == guard.LostForced && v.forced <= len(q.nodes)-q.need {
+		v.reason = "" // The lease outlasted that Break, so an earlier copy of this release may have ended it.
+	}
 	return v.failure(l, len(q.nodes), q.need)
 }

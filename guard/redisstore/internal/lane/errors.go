@@ -51,8 +51,11 @@ func timedOut(q *Request) bool {
 	return err != nil && IsTimeout(err) && !NeverSent(err)
 }
 
-// mayHaveLeft is false if q's context ended first. go-redis heeds that only until it has a connection.
-func mayHaveLeft(q *Request) bool { return q.Repeated || !errors.Is(q.cmd.Err(), context.Canceled) }
+// mayHaveLeft is false if q's context ended before go-redis had written all of its arguments.
+func mayHaveLeft(q *Request) bool {
+	last, ours := q.values[len(q.values)-1].(*text)
+	return !ours || last.written || !errors.Is(q.cmd.Err(), context.Canceled)
+}
 
 // IsTimeout reports whether no answer came in time.
 func IsTimeout(err error) bool {

@@ -79,10 +79,16 @@ type Request struct {
 }
 
 // text is a key or an argument: bytes that are used again from call to call.
-type text struct{ b []byte }
+type text struct {
+	b       []byte
+	written bool
+}
 
 // MarshalBinary gives go-redis the bytes to send.
-func (t *text) MarshalBinary() ([]byte, error) { return t.b, nil }
+func (t *text) MarshalBinary() ([]byte, error) {
+	t.written = true
+	return t.b, nil
+}
 
 // String is what hooks show.
 func (t *text) String() string { return string(t.b) }
@@ -101,7 +107,7 @@ func (s *Script) fresh() *Request {
 func (q *Request) setValues() {
 	copy(q.values, q.script.head[:])
 	for i := range q.texts {
-		q.values[3+i] = &q.texts[i]
+		q.values[3+i], q.texts[i].written = &q.texts[i], false
 	}
 }
 
