@@ -49,18 +49,37 @@ func TestADeadlineWhileAnotherHoldsMatchesBoth(t *testing.T) {
 	}
 }
 
+// manualDeadline is a context whose deadline passes when the test closes the channel.
+type manualDeadline chan struct{}
+
+func (d manualDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }
+func (d manualDeadline) Done() <-chan struct{}       { return d }
+func (d manualDeadline) Value(any) any               { return nil }
+
+func (d manualDeadline) Err() error {
+	select {
+	case <-d:
+		return context.DeadlineExceeded
+	default:
+		return nil
+	}
+}
+
 // The deadline falls while a waiter's next question is on its way.
 func TestADeadlineInMidQuestionStillMatchesBoth(t *testing.T) {
 	t.Parallel()
-	p, name := blocked(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 800*time.Millisecond)
-	defer cancel()
-	f := p.HoldReply(redistest.Match{Command: "EVALSHA EVAL", Contains: leaseKey(name.String()), Skip: 3, Times: -1})
-	err := guard.Do(ctx, name, unreached(t))
-	assert.ErrorIs(t, err, context.DeadlineExceeded)
-	assert.ErrorIs(t, err, guard.ErrHeld)
-	assert.Positive(t, f.Count())
-	f.End()
+	seen := &recorder{}
+	p, name := blocked(t, guard.Observe(seen))
+	ctx, done := make(manualDeadline), make(chan error, 1)
+	go func() { done <- guard.Do(ctx, name, unreached(t)) }()
+	eventually(t, "it waits", func() bool { return len(seen.of(guard.Waiting)) > 0 })
+	f := p.HoldReply(redistest.Match{Command: "EVALSHA EVAL", Contains: leaseKey(name.String()), Times: -1})
+	defer f.End()
+	f.Wait(t, 1)
+	close(ctx)
+	err := <-done
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	require.ErrorIs(t, err, guard.ErrHeld)
 }
 
 func TestACauseOfCancellationStaysReachable(t *testing.T) {
