@@ -69,6 +69,19 @@ func (s *suite) loads(l guard.Lease, want guard.Saved) {
 	s.sameSaved(want, got)
 }
 
+// inherits checks that l finds what an earlier holder has left. Only a holder's Load may raise the
+// version, and it has to stay below that of l's first write.
+func (s *suite) inherits(l guard.Lease, want guard.Saved) {
+	s.Helper()
+	s.loads(s.onlyName(), want)
+	got, err := s.saver().Load(s.Context(), l)
+	require.NoError(s, err)
+	assert.GreaterOrEqual(s, got.Version.Compare(want.Version), 0, "the version has fallen")
+	assert.Negative(s, got.Version.Compare(nthWrite(l, 1, "").Version), "the version would refuse the holder's first write")
+	want.Version = got.Version
+	s.sameSaved(want, got)
+}
+
 func (s *suite) sameSaved(want, got guard.Saved) {
 	s.Helper()
 	if got.Value != want.Value {
@@ -206,8 +219,8 @@ func (s *suite) savedOutlivesLease() {
 	next := s.eventually(s.request(), 2*time.Second)
 	s.cannotSave(l, "after the end of the lease")
 	assert.Empty(s, s.refused(s.request()).Value)
-	s.loads(next, v)
-	v = s.save(next, nthWrite(next, 1, "3")) // A holder's Load may have raised the old version.
+	s.inherits(next, v)
+	v = s.save(next, nthWrite(next, 1, "3"))
 	next.Rest, next.Value = longTTL, "2"
 	require.NoError(s, s.Release(s.Context(), next))
 	s.loads(s.onlyName(), v)
@@ -318,7 +331,7 @@ func (s *suite) savesNothingAfterCancel() {
 	_, err = saver.Load(ctx, l)
 	require.ErrorIs(s, err, cause)
 	require.ErrorIs(s, saver.ListSaved(ctx, func(string, guard.Saved) bool { return true }), cause)
-	s.loads(l, guard.Saved{})
+	s.inherits(l, guard.Saved{})
 	require.NoError(s, s.Release(s.Context(), l))
 }
 
