@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -59,22 +58,6 @@ func unnoticed(locks []*guard.Lock) int {
 	}
 	wg.Wait()
 	return int(n.Load())
-}
-
-// No release is sent twice here, and no answer is lost: they only wait for a connection.
-func TestALostLeaseIsReportedAfterAWaitForThePool(t *testing.T) {
-	t.Parallel()
-	s := redistest.Start(t)
-	admin := s.Client(t)
-	rdb := s.Client(t, func(o *redis.Options) { o.PoolSize = 1 })
-	locks := brokenLocks(t, s, newGuard(t, rdb), 64)
-	require.NoError(t, admin.FlushAll(t.Context()).Err()) // Nothing shows any more why the leases are gone.
-	go rdb.BLPop(t.Context(), time.Second, "list")
-	eventually(t, "the pool is full", func() bool {
-		return strings.Contains(admin.Info(t.Context(), "clients").Val(), "blocked_clients:1")
-	})
-	time.AfterFunc(100*time.Millisecond, func() { admin.LPush(t.Context(), "list", "x") })
-	assert.Zero(t, unnoticed(locks), "releases of broken leases that returned nil")
 }
 
 // The releases are sent again, and the first copies cannot have ended leases that were broken.

@@ -2,6 +2,7 @@ package lane
 
 import (
 	"context"
+	"net"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -138,6 +139,30 @@ func TestACancelledSenderWaitsForAConnectionNoLongerThanTheShortLimit(t *testing
 		}
 		idle(t, l)
 	})
+}
+
+// The lane relies on this behaviour of go-redis to tell that a batch was never sent.
+func TestABatchThatWaitedForThePoolHasNotLeft(t *testing.T) {
+	dialing := make(chan struct{}, 1)
+	rdb := redis.NewClient(&redis.Options{Addr: "127.0.0.1:0", PoolSize: 1, DialerRetries: 1, Dialer: func(context.Context, string, string) (net.Conn, error) {
+		select {
+		case dialing <- struct{}{}:
+		default:
+		}
+		<-t.Context().Done()
+		return nil, net.ErrClosed
+	}})
+	t.Cleanup(func() { assert.NoError(t, rdb.Close()) })
+	go rdb.Ping(t.Context()) // It takes the only connection.
+	<-dialing
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer time.AfterFunc(quickWithin, cancel).Stop()
+	batch := []*Request{releaseScript.fresh(), releaseScript.fresh()}
+	newLane(rdb, false).sendAll(ctx, rdb.Pipeline(), batch)
+	for _, q := range batch {
+		assert.False(t, mayHaveLeft(q), q.cmd.Err())
+	}
 }
 
 // The caller may notice either its promotion or its cancellation first, so this is tried many times.
