@@ -149,9 +149,12 @@ func TestABreakOnAMinorityOfARedlockIsNoLoss(t *testing.T) {
 		holders, _, err := first.Inspect(ctx, "x")
 		require.NoError(t, err)
 		require.NoError(t, first.Break(ctx, "x", holders[0].Token))
-		_, held, err := guard.Holder(ctx, g.Name("x"))
-		require.True(t, held, "a majority still has the lease")
-		return err
+		for _, node := range nodes[1:] { // The node that answered last may have another token for it.
+			holders, _, err := node.(guard.Inspector).Inspect(ctx, "x")
+			require.NoError(t, err)
+			require.Len(t, holders, 1, "a majority still has the lease")
+		}
+		return nil
 	}))
 }
 
