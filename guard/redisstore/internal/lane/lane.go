@@ -150,7 +150,8 @@ func (l *lane) callLocked(ctx context.Context, now time.Time) {
 		l.leader.done <- promoted
 		return
 	}
-	if !renewals || n >= maxBatch { // No other batch could go while a worker waits for a processor.
+	// No other batch can go while a worker waits for a processor. A copy would wait once for each closed connection.
+	if !renewals || n >= maxBatch || l.queue.renewals.head.copied {
 		go l.takeLocked(nil).send(ctx)
 		return
 	}

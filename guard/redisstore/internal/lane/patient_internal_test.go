@@ -38,6 +38,26 @@ func TestRequestsJoinThoseThatAWorkerWasCalledFor(t *testing.T) {
 	})
 }
 
+// A renewal is repeated for each closed connection of the pool. In a busy process, a wait for other
+// renewals before each copy would add up to seconds.
+func TestACopyOfARenewalDoesNotWaitForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := fakeLane(t, func() {})
+		first := releaseScript.fresh()
+		first.Patient = true
+		for q, waits := range map[*Request]bool{first: true, first.Again(false): false} {
+			q.done = make(chan signal, 1)
+			l.mu.Lock()
+			l.queue.push(q)
+			l.callLocked(t.Context(), time.Now())
+			assert.Equal(t, waits, l.queue.len() > 0)
+			l.mu.Unlock()
+			assert.Equal(t, answered, <-q.done)
+			idle(t, l)
+		}
+	})
+}
+
 // Work ends if its renewal is late.
 func TestRenewalsGoBeforeAllOthersAndInGroups(t *testing.T) {
 	l, _ := fakeLane(t, func() {})

@@ -71,6 +71,7 @@ type Request struct {
 	texts  []text // the keys and arguments that values point to
 	filled int
 	routed bool        // a Cluster client reads the keys, and has to find strings
+	copied bool        // It comes from Again.
 	done   chan signal // has room for the one signal that can be pending
 	at     time.Time   // when it joined the queue
 
@@ -118,7 +119,7 @@ func (s *Script) get() *Request {
 	q.setValues() // a hook may have put a namespace before the last one's keys
 	q.cmd.SetErr(nil)
 	q.cmd.SetVal("")
-	q.Alone, q.Patient = false, false
+	q.Alone, q.Patient, q.copied = false, false, false
 	q.Confirm, q.Repeated, q.wait = false, false, nil
 	return q
 }
@@ -132,7 +133,7 @@ func (q *Request) Again(withSource bool) *Request {
 		script, texts = script.fallback, []text{texts[0], texts[len(texts)-1]}
 	}
 	c := script.fresh()
-	c.Alone, c.Patient, c.Confirm, c.routed = q.Alone, q.Patient, q.Confirm, q.routed
+	c.Alone, c.Patient, c.Confirm, c.routed, c.copied = q.Alone, q.Patient, q.Confirm, q.routed, true
 	for i := range texts {
 		c.Put(texts[i].String())
 	}
