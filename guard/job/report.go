@@ -72,7 +72,8 @@ func (r *replica) committed(ctx context.Context, rec record, news []runs.Run) {
 func (r *replica) confirm(ctx context.Context, stored record) {
 	r.unconfirmed = slices.DeleteFunc(slices.Clone(r.unconfirmed), func(run runs.Run) bool {
 		found := run.State != runs.Succeeded && !run.Due.After(stored.Job.Horizon) || slices.ContainsFunc(stored.Runs, func(s runs.Run) bool {
-			return s.Due.Equal(run.Due) && s.Ended.Equal(run.Ended) && (s.State == run.State || run.State == givenUp && stored.gaveUp(s))
+			standby := s.Error != run.Error && s.Error == abandoned(s).Error // It can take over at the very same time.
+			return !standby && s.Due.Equal(run.Due) && s.Ended.Equal(run.Ended) && (s.State == run.State || run.State == givenUp && stored.gaveUp(s))
 		})
 		if found {
 			r.report(ctx, run, nil)

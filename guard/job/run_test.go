@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -177,7 +178,7 @@ func TestLongRunDoesNotOverlap(t *testing.T) {
 
 func TestMaxHoldFailsARunWithoutARepeat(t *testing.T) {
 	deaf := func(context.Context, time.Time) error { time.Sleep(10 * time.Minute); return io.EOF }
-	for _, fn := range []work{takes(time.Hour), deaf} {
+	for _, fn := range slices.Repeat([]work{takes(time.Hour), deaf}, 20) { // Either replica may get the lock next.
 		inFleet(t, func(t *testing.T, f *fleet) {
 			for range 2 {
 				f.runOn(f.member(guard.MaxHold(time.Minute)), hourly, fn, job.Retry(retry.Constant(time.Minute)))
