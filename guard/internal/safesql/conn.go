@@ -92,13 +92,24 @@ func (c *conn) setUp(ctx context.Context, statement string) error {
 	return errors.Join(err, prepared.Close())
 }
 
-// result reads the count at once, so that no call of the driver is left for later.
+// readResult is a result without the driver behind it.
+type readResult struct {
+	rows, id int64
+	idErr    error
+}
+
+func (r readResult) RowsAffected() (int64, error) { return r.rows, nil }
+func (r readResult) LastInsertId() (int64, error) { return r.id, r.idErr }
+
+// result reads the numbers at once, so that no call of the driver is left for later.
 func result(inner driver.Result, err error) (driver.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, err := inner.RowsAffected()
-	return driver.RowsAffected(n), err
+	var r readResult
+	r.id, r.idErr = inner.LastInsertId()
+	r.rows, err = inner.RowsAffected()
+	return r, err
 }
 
 func (c *conn) Prepare(query string) (driver.Stmt, error) {
