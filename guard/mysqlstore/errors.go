@@ -15,6 +15,7 @@ import (
 var (
 	conflicted = regexp.MustCompile(`^Error (1020|1062|1213)\b`) // changed row, duplicate key, deadlock
 	blocked    = regexp.MustCompile(`^Error 1205\b`)             // lock wait timeout
+	duplicate  = regexp.MustCompile(`^Error 1060\b`)             // column
 	noTable    = regexp.MustCompile(`^Error 1146\b`)
 	denied     = regexp.MustCompile(`^Error (1054|1142|1143)\b`)                                                                  // missing column or right
 	refused    = regexp.MustCompile(`^Error (1044|1045|1046|1049|1130|1193|1231|1698|1820|1862|3118|3159|4151)\b`)                // login, database or parameter

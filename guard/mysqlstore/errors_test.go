@@ -47,20 +47,29 @@ func (*freeNames) Close() error { return nil }
 func (f *freeNames) ExecContext(_ context.Context, statement string, _ []driver.NamedValue) (driver.Result, error) {
 	f.statements.Add(1)
 	if fault := f.fault.Load(); fault != nil && strings.HasPrefix(statement, fault.prefix) {
-		return driver.RowsAffected(1), fault.err
+		return won{}, fault.err
 	}
-	return driver.RowsAffected(1), nil
+	return won{}, nil
 }
+
+// won is the result of a write that has won its race.
+type won struct{}
+
+func (won) LastInsertId() (int64, error) { return 1, nil }
+func (won) RowsAffected() (int64, error) { return 1, nil }
 
 func (f *freeNames) QueryContext(ctx context.Context, query string, _ []driver.NamedValue) (driver.Rows, error) {
 	_, err := f.ExecContext(ctx, query, nil)
-	return &oneRow{[]driver.Value{time.Now().UnixMicro(), true, !f.manual.Load(), "x", "v", `{"format":1}`, 0, 0, nil}}, err
+	return &oneRow{[]driver.Value{time.Now().UnixMicro(), true, !f.manual.Load(), "x", "v", `{"format":1}`, nil, nil}}, err
 }
 
 type oneRow struct{ values []driver.Value }
 
-func (r *oneRow) Columns() []string { return make([]string, len(r.values)) }
-func (*oneRow) Close() error        { return nil }
+func (*oneRow) Columns() []string {
+	return []string{"now", "writable", "autocommit", "name", "version", "record", "departed", "inbox"}
+}
+
+func (*oneRow) Close() error { return nil }
 
 func (r *oneRow) Next(dest []driver.Value) error {
 	if copy(dest, r.values) == 0 {

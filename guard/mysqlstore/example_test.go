@@ -11,7 +11,7 @@ import (
 )
 
 // One of all replicas sends the hourly report. The program imports github.com/go-sql-driver/mysql,
-// and a migration has run [mysqlstore.Schema].
+// and [mysqlstore.Migrate] has run.
 func Example() {
 	ctx := context.Background()
 	store, err := mysqlstore.Open("mysql", os.Getenv("MYSQL_DSN")) // app:password@tcp(db:3306)/shop

@@ -3,7 +3,7 @@
 //
 //	store, err := mysqlstore.Open("mysql", "app:password@tcp(db:3306)/shop")
 //
-// Run [Schema] in a migration first. Each statement commits by itself, so a client that freezes
+// Run [Migrate] first. Each statement commits by itself, so a client that freezes
 // holds no row lock. The manual covers [operation] and the [guarantees] under failures.
 //
 // [operation]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/mysql.md
@@ -11,6 +11,7 @@
 package mysqlstore
 
 import (
+	"crypto/rand"
 	"database/sql"
 	"database/sql/driver"
 	"errors"
@@ -23,22 +24,6 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
 	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 )
-
-// Schema returns the statement that creates the table holdfast. It may run repeatedly. Names are
-// binary, because a collation would treat "a", "A" and "á" as one lock.
-func Schema() string {
-	return `CREATE TABLE IF NOT EXISTS holdfast (
-	name VARBINARY(512) NOT NULL PRIMARY KEY,
-	version VARBINARY(32) NOT NULL,
-	record LONGBLOB NOT NULL,
-	reserved BIGINT NOT NULL DEFAULT 0,
-	priority TINYINT NOT NULL DEFAULT 0,
-	discard BIGINT NOT NULL,
-	departed BLOB,
-	KEY (discard)
-) ENGINE=InnoDB;
-`
-}
 
 type locks = cas.Store
 
@@ -98,7 +83,7 @@ func OpenConnector(c driver.Connector) (*Store, error) {
 }
 
 func newStore(db *sql.DB) *Store {
-	s := &Store{table: table{newPool(db)}}
+	s := &Store{table: table{newPool(db), versionMark + rand.Text()[:6]}}
 	s.locks = cas.New(s.table)
 	return s
 }

@@ -150,18 +150,30 @@ func (p *pool) query(ctx context.Context, query string, each func(*sql.Rows) err
 	})
 }
 
-// exec runs an INSERT, UPDATE or DELETE.
-func (p *pool) exec(ctx context.Context, statement string) (changed bool, err error) {
-	var n int64
+// effect is what the server reports of an INSERT, UPDATE or DELETE.
+type effect struct {
+	changed bool
+	id      int64 // the argument of LAST_INSERT_ID
+}
+
+func (p *pool) exec(ctx context.Context, statement string) (effect, error) {
+	var e effect
 	verb, _, _ := strings.Cut(statement, " ")
-	err = p.run(ctx, verb, func(ctx context.Context, conn *sql.Conn) error {
+	err := p.run(ctx, verb, func(ctx context.Context, conn *sql.Conn) error {
 		result, err := conn.ExecContext(ctx, statement)
-		if err == nil {
-			n, err = result.RowsAffected()
-		} else if matches(conflicted, err) {
-			err = nil
+		if err != nil {
+			if matches(conflicted, err) {
+				return nil
+			}
+			return err
 		}
+		n, err := result.RowsAffected()
+		e.changed = n > 0
+		e.id, _ = result.LastInsertId() // Without it a write counts as lost, and the next read corrects that.
 		return err
 	})
-	return err == nil && n > 0, err // After an error the statement may still be running.
+	if err != nil { // The statement may still be running.
+		return effect{}, err
+	}
+	return e, nil
 }

@@ -3,7 +3,6 @@ package mysqlstore
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"database/sql"
 	"encoding/base64"
 	"errors"
@@ -11,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
@@ -21,19 +21,22 @@ const (
 	jobStep  = 1000 // the rows that one statement searches for job records
 
 	// selectRows yields one row even if nothing matches, for the time and the server's state.
-	// Each use has a LIMIT, which overrides sql_select_limit.
+	// The columns show whether the table has an inbox. Each use has a LIMIT, which overrides sql_select_limit.
 	selectRows = `SELECT ` + now + `, CONCAT(@@read_only) IN ('0', 'OFF') AND NOT @@innodb_read_only, @@autocommit,
-		name, version, record, COALESCE(reserved, 0), COALESCE(priority, 0), departed FROM (SELECT 1) one LEFT JOIN `
+		h.* FROM (SELECT 1) one LEFT JOIN `
 )
 
 // table is the [cas.Backend]. Text goes into statements as hexadecimal literals, which mean the same
 // in every character set and SQL mode. Placeholders would cost a second round trip.
 //
 // Writes check autocommit themselves, since they may get another connection than the read did.
-type table struct{ *pool }
+type table struct {
+	*pool
+	versionPrefix string // It identifies the versions that this process writes.
+}
 
 func (t table) Read(ctx context.Context, name string) (row cas.Row, err error) {
-	err = t.query(ctx, fmt.Sprintf(selectRows+`holdfast ON name = X'%x' LIMIT 1`, name), func(rows *sql.Rows) error {
+	err = t.query(ctx, fmt.Sprintf(selectRows+`holdfast h ON name = X'%x' LIMIT 1`, name), func(rows *sql.Rows) error {
 		row, err = scan(rows, name)
 		return err
 	})
@@ -73,7 +76,7 @@ func (t table) JobPage(ctx context.Context, after string) (page []cas.Row, next 
 
 // pageWhere returns the first rows that meet a condition, and the last of their names.
 func (t table) pageWhere(ctx context.Context, condition string) (page []cas.Row, next string, err error) {
-	query := fmt.Sprintf(selectRows+`(SELECT * FROM holdfast WHERE %s ORDER BY name LIMIT %d) page ON TRUE LIMIT %[2]d`, condition, pageSize)
+	query := fmt.Sprintf(selectRows+`(SELECT * FROM holdfast WHERE %s ORDER BY name LIMIT %d) h ON TRUE LIMIT %[2]d`, condition, pageSize)
 	err = t.query(ctx, query, func(rows *sql.Rows) error {
 		row, err := scan(rows, "")
 		if row.Record == nil {
@@ -86,10 +89,24 @@ func (t table) pageWhere(ctx context.Context, condition string) (page []cas.Row,
 }
 
 func scan(rows *sql.Rows, name string) (row cas.Row, err error) {
-	var micros, reserved int64
+	var micros int64
 	var writable, autocommit bool
 	var stored, version, data []byte
-	switch err = rows.Scan(&micros, &writable, &autocommit, &stored, &version, &data, &reserved, &row.Priority, &row.Departed); {
+	columns, err := rows.Columns()
+	if err != nil {
+		return row, err
+	}
+	known := map[string]*[]byte{"name": &stored, "version": &version, "record": &data, "inbox": &row.Inbox, "departed": &row.Object}
+	targets := []any{&micros, &writable, &autocommit}
+	for _, column := range columns[len(targets):] {
+		targets = append(targets, cmp.Or(known[strings.ToLower(column)], new([]byte)))
+		delete(known, strings.ToLower(column))
+	}
+	_, unmigrated := known["inbox"]
+	delete(known, "inbox")
+	switch err = rows.Scan(targets...); {
+	case len(known) > 0:
+		return row, fmt.Errorf("%w: the table holdfast lacks columns; it must be as mysqlstore.Migrate creates it", guard.ErrUnsupported)
 	case err != nil:
 		return row, err
 	case !writable: // Its rows may lag, and an administrator could still write them.
@@ -98,41 +115,14 @@ func scan(rows *sql.Rows, name string) (row cas.Row, err error) {
 		return row, errAutocommit
 	}
 	name = cmp.Or(name, string(stored))
-	row.Now, row.Reserved = time.UnixMicro(micros).UTC(), time.Duration(reserved-micros)*time.Microsecond
+	row.Now = time.UnixMicro(micros).UTC()
+	if row.Inbox == nil && !unmigrated {
+		row.Inbox = []byte{}
+	}
 	row.Record, err = cas.Decode(name, data, row.Now)
 	row.Name, row.Version = name, string(version)
+	applyDepartures(row)
 	return row, err
-}
-
-func (t table) Write(ctx context.Context, row cas.Row, data []byte) (string, error) {
-	// An idle row stays for one to two hours. The rounding spares most writes a change of the index.
-	set := fmt.Sprintf(`record = X'%x', reserved = 0, discard = %d`, data, row.IdleFrom().Truncate(time.Hour).Add(2*time.Hour).UnixMicro())
-	set += fmt.Sprintf(`, departed = SUBSTRING(departed, %d)`, len(row.Departed)+1)
-	if row.Version == "" {
-		return t.change(ctx, "INSERT", fmt.Sprintf(`%s, name = X'%x'`, set, row.Name))
-	}
-	return t.change(ctx, "UPDATE", fmt.Sprintf(`%s WHERE @@autocommit AND name = X'%x' AND version = X'%x'`, set, row.Name, row.Version))
-}
-
-func (t table) Reserve(ctx context.Context, name string, p cas.Priority, d time.Duration) (string, error) {
-	return t.change(ctx, "UPDATE", fmt.Sprintf(
-		`reserved = %[1]s + %[2]d, priority = %[3]d WHERE @@autocommit AND name = X'%[4]x' AND (priority < %[3]d OR reserved - %[1]s NOT BETWEEN 1 AND %[5]d)`,
-		now, d.Microseconds(), p, name, cas.MaxReservation.Microseconds()))
-}
-
-func (t table) Depart(ctx context.Context, name string, notes []byte) (bool, error) {
-	return t.exec(ctx, fmt.Sprintf(
-		`UPDATE holdfast SET departed = CONCAT(COALESCE(departed, X'20'), X'%x') WHERE @@autocommit AND name = X'%x' AND COALESCE(LENGTH(departed), 0) < %d`,
-		notes, name, cas.MaxDeparted-len(notes)))
-}
-
-// change gives a row a random version, since a counter would start again after a deletion.
-func (t table) change(ctx context.Context, verb, rest string) (string, error) {
-	version := rand.Text()
-	if changed, err := t.exec(ctx, fmt.Sprintf(`%s holdfast SET version = X'%x', %s`, verb, version, rest)); !changed {
-		return "", err
-	}
-	return version, nil
 }
 
 // Sweep finds its rows without locking. A DELETE takes no index hint, and a scan would lock every row.

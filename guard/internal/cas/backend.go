@@ -22,12 +22,8 @@ type Row struct {
 	*record.Record
 	Version string    // It is empty if there is no row, and never repeats, even after a deletion.
 	Now     time.Time // the store's time at some moment during the read
-
-	Reserved time.Duration // what is left of a reservation; see Reserver
-	Priority Priority      // of that reservation
-	Departed []byte        // the notes of Reserver.Depart; the Store, not the backend, applies them to Record
-
-	Object []byte // whatever else the backend needs for a write
+	Inbox   []byte    // see Poster; nil if the row cannot take notes
+	Object  []byte    // whatever else the backend needs for a write
 }
 
 // Backend is a server. A confirmed write is durable, and every later read sees it. Each context has
@@ -37,7 +33,7 @@ type Backend interface {
 	Read(ctx context.Context, name string) (Row, error)
 
 	// Write stores data, which encodes row.Record, if the row still has row.Version. It returns the
-	// new version, or "" after a conflict. It removes row.Departed and keeps later notes.
+	// new version, or "" after a conflict.
 	Write(ctx context.Context, row Row, data []byte) (version string, err error)
 
 	// Page returns some rows and the cursor of the next ones. The first and last cursors are empty.
@@ -47,17 +43,24 @@ type Backend interface {
 	Sweep(ctx context.Context) error
 }
 
-// Reserver is a Backend on which waiters and shared holders may write the row that a holder has to
-// renew. Without reservations, clients near the server would win every race against a distant one.
-// Other backends have neither queues nor shared locks, so only the holder writes a taken name.
-type Reserver interface {
-	// Reserve gives the row a new version whatever its present one is, and marks it as reserved for
-	// d or until the next write. It returns "" if a reservation of at least that priority stands.
-	Reserve(ctx context.Context, name string, p Priority, d time.Duration) (version string, err error)
+// Poster is a Backend whose rows have an inbox. The calls of a write that loses its race are appended to
+// it, and each writer applies them before its own, so nearby clients cannot starve a distant one. Other
+// backends have neither queues nor shared locks, so only the holder writes a taken name.
+//
+// Source: helping, as in Herlihy's universal construction, https://doi.org/10.1145/114005.102808
+type Poster interface {
+	// WriteOrPost is Write for a row that exists. With the record it replaces row.Inbox by p.Receipts, and
+	// keeps later notes. After a conflict it appends p.Note instead, if there is room.
+	WriteOrPost(ctx context.Context, row Row, data []byte, p Post) (version string, err error)
+}
 
-	// Depart appends notes to the row's and leaves its version alone. It reports false if there is no
-	// row, or if they would exceed [MaxDeparted] bytes.
-	Depart(ctx context.Context, name string, notes []byte) (bool, error)
+// Post is what a write does to an inbox.
+type Post struct {
+	Receipts, Note []byte // whole lines
+
+	// These rank the calls against writers that ignore the inbox.
+	Renews bool
+	Waited time.Duration
 }
 
 // Watcher is a Backend that reports changes. Otherwise waiters poll.

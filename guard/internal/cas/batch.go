@@ -1,75 +1,68 @@
 package cas
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/guard/internal/record"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // overtakeAfter is the least time that a request waits for an earlier one, whose answer may be lost.
 const overtakeAfter = 100 * time.Millisecond
 
-// refuseAfter is when a waiter that only rivals have delayed gets a refusal. A Guard takes 10 s without
-// an answer for an outage.
-const refuseAfter = 9 * time.Second
-
-// operation is one caller's step. The step runs on another goroutine, perhaps several times, so the
-// caller may read what it sets only after the step's own answer.
+// operation is a call of this process. Only its worker uses the fields from result on.
 type operation struct {
-	effort
+	call
 
-	step     func(r *record.Record, now time.Time) error
-	claim    claim // The step may change it.
-	timeless bool  // If the step succeeds, it does not depend on the time.
-	queues   bool  // After a refusal its caller waits for Wake, and asks again.
-
-	renews  *guard.Lease // the lease, if the step is a renewal
-	departs string       // the owner, if the step only removes it from the record
-
-	once  bool        // It is an acquisition that does not wait.
-	taken atomic.Bool // The name was unavailable to it at some moment since it began.
-
-	answer    chan error
+	timeless  bool // If the call succeeds, it does not depend on the time.
+	since     time.Time
+	answer    chan result
 	withdrawn atomic.Bool
 	read      atomic.Bool // A read for it has succeeded, so a write may follow.
-	delay     atomic.Pointer[delay]
+
+	result result      // of the latest attempt
+	lost   bool        // It has lost a race.
+	grants fence.Token // the sum of the record's counters before that race
+	seq    int64       // of the last note that has to succeed for it
+	posted time.Time   // the store's time at the read before that note
 }
 
-// delay is evidence that other clients, and not an outage, keep an operation from its answer.
-type delay struct {
-	blocker guard.State
-	until   time.Time // By then a working server has answered again.
-}
+// isTry reports whether it asks for an exclusive lock without joining a queue.
+func (op *operation) isTry() bool { return op.Verb == verbAcquire && !op.Queue && op.Permits == 0 }
 
-// contention turns the failure of an acquisition into a refusal if its time ran out among rivals.
-func (op *operation) contention(err error) error {
-	if !op.withdrawn.Load() || !op.delayed() {
-		return err
+// toPost returns the call that others should apply if its write loses the race. The first attempt of a Try
+// is not posted, since the winner has most likely taken the lock.
+func (op *operation) toPost() (c call, ok bool) {
+	if c = op.call; op.result.held != nil {
+		c.Refused = op.result.held.RetryIn
+		return c, op.result.position >= 0
 	}
-	if op.once && !op.taken.Load() { // After a refusal its caller would silently skip its work.
-		return storekit.Unavailable(errContended)
+	return c, c.Verb == verbRelease || op.result.err == nil && (op.lost || !op.isTry())
+}
+
+// shown takes the result from row, if the call was posted and row shows its effect.
+func (op *operation) shown(row Row) (ok bool) {
+	if op.seq > 0 {
+		op.result, ok = op.outcome(row.Record, op.posted, row.Now)
 	}
-	return askAgain(op.delay.Load().blocker)
+	return ok
 }
 
-func (op *operation) delayed() bool {
-	d := op.delay.Load()
-	return d != nil && !time.Now().After(d.until)
-}
-
-var errContended = errors.New("overloaded: the time ran out while other clients were writing the record of this name")
-
-// askAgain is a refusal after which the Guard asks again at once, or abandons the owner.
-func askAgain(blocker guard.State) error {
-	wake := make(chan struct{})
-	close(wake)
-	return &guard.HeldError{State: blocker, Wake: wake}
+// outrun refuses a Try if the name is free again, but another has held it since the call began.
+func (op *operation) outrun(row Row) bool {
+	if !op.lost {
+		op.grants = row.Highest + row.LastID
+	}
+	if !op.isTry() || row.Highest+row.LastID <= op.grants || len(row.Occupants()) > 0 {
+		return false
+	}
+	held := &guard.HeldError{State: row.Blocker(row.Now)}
+	held.RetryIn = time.Millisecond
+	op.result = result{err: held, held: held, position: -1}
+	return true
 }
 
 // batch gathers the operations of this process on one name. They share a read and a write, since
@@ -81,12 +74,12 @@ type batch struct {
 }
 
 // do has op applied to the record of a name.
-func (s *Store) do(ctx context.Context, name string, op *operation) error {
-	if err := errors.Join(context.Cause(ctx), validateName(name)); err != nil {
-		op.withdrawn.Store(true)
-		return err
+func (s *Store) do(ctx context.Context, name string, op *operation) result {
+	if err := context.Cause(ctx); err != nil {
+		return result{err: err}
 	}
-	op.answer, op.since = make(chan error, 1), cmp.Or(op.since, time.Now())
+	op.answer, op.since, op.holderOnly = make(chan result, 1), time.Now(), s.poster == nil
+	defer op.withdrawn.Store(true)
 	s.mu.Lock()
 	b := s.batches[name]
 	if b == nil {
@@ -95,27 +88,16 @@ func (s *Store) do(ctx context.Context, name string, op *operation) error {
 	}
 	b.waiting = append(b.waiting, op)
 	s.mu.Unlock()
-	end := time.Now().Add(storekit.CallLimit)
-	var refusal <-chan time.Time
-	if op.queues {
-		refusal = time.After(refuseAfter)
-	}
-	for time.Now().Before(end) {
+	for end := op.since.Add(storekit.CallLimit); time.Now().Before(end); {
 		select {
-		case <-refusal:
-			if op.delayed() {
-				end = time.Now()
-			}
-		case err := <-op.answer:
-			return err
+		case res := <-op.answer:
+			return res
 		case <-time.After(min(s.startWorker(name, b), time.Until(end))):
 		case <-ctx.Done():
-			op.withdrawn.Store(true)
-			return context.Cause(ctx)
+			return result{err: context.Cause(ctx)}
 		}
 	}
-	op.withdrawn.Store(true)
-	return storekit.Unavailable(storekit.ErrSilent)
+	return result{err: storekit.Unavailable(storekit.ErrSilent)}
 }
 
 // startWorker starts one if b has none, or if they seem stuck. It returns when to look again.
@@ -138,7 +120,9 @@ func (s *Store) startWorker(name string, b *batch) time.Duration {
 // work does not use the callers' contexts: a driver closes the connection of a cancelled request.
 func (s *Store) work(name string, b *batch) {
 	for u := (update{store: s, name: name}); s.gather(&u, b); {
-		u.attempt()
+		if err := u.attempt(); err != nil {
+			u.answer(func(op *operation) bool { op.result = result{err: err}; return true })
+		}
 	}
 }
 
@@ -148,7 +132,7 @@ func (s *Store) gather(u *update, b *batch) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	u.ops, b.waiting = append(u.ops, b.waiting...), nil
-	if u.dropWithdrawn(); len(u.ops) > 0 {
+	if u.answer(func(*operation) bool { return false }); len(u.ops) > 0 {
 		b.began = time.Now()
 		return true
 	}

@@ -103,7 +103,7 @@ func TestARecordStaysSmallWhileCallersQueueAndGiveUp(t *testing.T) {
 	})
 }
 
-func TestWithoutReservationsOnlyTheHolderWrites(t *testing.T) {
+func TestWithoutAnInboxOnlyTheHolderWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		acquire(t, open(t, link{server: s}), request("x"))

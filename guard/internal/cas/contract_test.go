@@ -12,12 +12,12 @@ import (
 
 func TestContract(t *testing.T) {
 	for _, trip := range []time.Duration{0, 2 * time.Millisecond, 40 * time.Millisecond} {
-		for _, reserves := range []bool{true, false} {
-			t.Run(fmt.Sprint(trip, " reservations ", reserves), func(t *testing.T) {
+		for _, posts := range []bool{true, false} {
+			t.Run(fmt.Sprint(trip, " inbox ", posts), func(t *testing.T) {
 				var s *server
-				c := guardtest.Config{Bubble: synctest.Test, NoQueue: !reserves, NoPlaces: !reserves, Late: 4 * trip}
+				c := guardtest.Config{Bubble: synctest.Test, NoQueue: !posts, NoPlaces: !posts, Late: 4 * trip}
 				c.Join = func(t *testing.T, _ guard.Store) guard.Store {
-					if reserves {
+					if posts {
 						return s.client(t, trip)
 					}
 					return open(t, link{server: s, trip: trip})

@@ -35,7 +35,6 @@ func amongRivals(t *testing.T, kind guard.Option, trip time.Duration, f func(gua
 	f(lockOn(t, s.client(t, trip), kind))
 }
 
-// Each release of a nearby holder is a write, and would end a reservation that it outranks.
 func TestADistantReaderEntersAmongNearbyReaders(t *testing.T) {
 	for _, trip := range []time.Duration{10 * time.Millisecond, 40 * time.Millisecond} {
 		t.Run(fmt.Sprint(trip), func(t *testing.T) {

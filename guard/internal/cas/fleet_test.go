@@ -116,24 +116,20 @@ func carried[T any](ctx context.Context, w *wire, write bool, apply func() T) (z
 
 // wiredTable is the table in memory behind a wire.
 type wiredTable struct {
-	reserving
+	posting
 	wire *wire
 }
 
 func (l wiredTable) Read(ctx context.Context, name string) (cas.Row, error) {
-	return carried(ctx, l.wire, false, func() cas.Row { return must(l.reserving.Read(ctx, name)) })
+	return carried(ctx, l.wire, false, func() cas.Row { return must(l.posting.Read(ctx, name)) })
 }
 
 func (l wiredTable) Write(ctx context.Context, row cas.Row, data []byte) (string, error) {
-	return carried(ctx, l.wire, true, func() string { return must(l.reserving.Write(ctx, row, data)) })
+	return carried(ctx, l.wire, true, func() string { return must(l.posting.Write(ctx, row, data)) })
 }
 
-func (l wiredTable) Reserve(ctx context.Context, name string, p cas.Priority, d time.Duration) (string, error) {
-	return carried(ctx, l.wire, false, func() string { return must(l.reserving.Reserve(ctx, name, p, d)) })
-}
-
-func (l wiredTable) Depart(ctx context.Context, name string, notes []byte) (bool, error) {
-	return carried(ctx, l.wire, true, func() bool { return must(l.reserving.Depart(ctx, name, notes)) })
+func (l wiredTable) WriteOrPost(ctx context.Context, row cas.Row, data []byte, p cas.Post) (string, error) {
+	return carried(ctx, l.wire, true, func() string { return must(l.posting.WriteOrPost(ctx, row, data, p)) })
 }
 
 // apiServer keeps Leases, compares their versions and serves watches. Its lists are empty.
@@ -244,13 +240,14 @@ type fleetStore interface {
 type fleet struct {
 	*testing.T
 	connect func(*wire) fleetStore
+	table   *server // nil on Kubernetes
 }
 
 func onTable(t *testing.T, test func(fleet)) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // The last requests have to end inside the bubble.
 		s := newServer()
-		test(fleet{t, func(w *wire) fleetStore { return cas.New(wiredTable{reserving{link{server: s}}, w}) }})
+		test(fleet{t, func(w *wire) fleetStore { return cas.New(wiredTable{posting{link{server: s}}, w}) }, s})
 	})
 }
 
@@ -262,7 +259,7 @@ func onKubernetes(t *testing.T, test func(fleet)) {
 			s, err := kubestore.New(&http.Client{Transport: wiredAPI{a, w}}, "https://mock.invalid", "shop")
 			require.NoError(t, err)
 			return s
-		}})
+		}, nil})
 	})
 }
 

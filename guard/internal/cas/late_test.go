@@ -20,7 +20,7 @@ func delayed(t *testing.T, s *server) (store *cas.Store, deliver func()) {
 	t.Helper()
 	var writes atomic.Int32
 	gate := make(chan struct{})
-	store = open(t, reserving{link{server: s, beforeWrite: func() {
+	store = open(t, posting{link{server: s, beforeWrite: func() {
 		if writes.Add(1) == 1 {
 			<-gate
 		}
@@ -76,30 +76,6 @@ func TestARenewalOvertakesALostOne(t *testing.T) {
 		_, err := slow.Renew(t.Context(), l)
 		require.NoError(t, err)
 		assert.Equal(t, 100*time.Millisecond, time.Since(sent))
-	})
-}
-
-func TestADeadClientsReservationDelaysNoRenewalAndEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, r := newServer(), request("x")
-		store := s.client(t, 0)
-		r.Places = 2
-		l := acquire(t, store, r)
-		whileReserved := func(p cas.Priority, f func()) time.Duration {
-			time.Sleep(time.Second)
-			_, _ = reserving{link{server: s}}.Reserve(t.Context(), "x", p, cas.MaxReservation)
-			began := time.Now()
-			f()
-			return time.Since(began)
-		}
-		renew := func() { _, _ = store.Renew(t.Context(), l) }
-		assert.Zero(t, whileReserved(0, renew))
-		l.Until = time.Now().Add(1100 * time.Millisecond)
-		assert.Zero(t, whileReserved(cas.UrgentPriority, renew), "an urgent one")
-		r.Owner = "another"
-		assert.Equal(t, cas.MaxReservation, whileReserved(cas.UrgentPriority, func() { acquire(t, store, r) }))
-		r.Owner, r.Places = "a third", 3
-		assert.Equal(t, time.Millisecond, whileReserved(0, func() { acquire(t, store, r) }), "a grant outranks a new waiter")
 	})
 }
 

@@ -18,8 +18,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
 )
 
-// shortestTTL is ten round trips of the distant clients here. With less, holders have no time to let
-// them in, as the manual says.
+// shortestTTL is ten round trips of the distant clients here.
 const shortestTTL = 3 * time.Second
 
 // nearbyReaders starts n processes that only hold "x" and renew it, evenly spread in time.
@@ -60,13 +59,13 @@ func TestADistantReaderEntersAmongReadersThatOnlyRenew(t *testing.T) {
 }
 
 // The server answers every request of the distant process after one round trip.
-func TestAReaderThatRenewalsOutrunSeesNoOutage(t *testing.T) {
+func TestAReaderThatRenewalsOutrunEnters(t *testing.T) {
 	withAndWithout(t, 4, func(t *testing.T, rivals int) {
 		s := newServer()
 		defer nearbyReaders(t, s, rivals, time.Second)()
 		name := lockOn(t, s.client(t, 300*time.Millisecond), guard.Shared())
 		for wait := 6 * time.Second; wait <= 20*time.Second; wait += 2 * time.Second {
-			require.NotErrorIs(t, guard.Do(t.Context(), name.Wait(wait), nothing), guard.ErrUnavailable)
+			require.NoError(t, guard.Do(t.Context(), name.Wait(wait), nothing))
 		}
 	})
 }
@@ -113,34 +112,34 @@ func TestAHolderWhoseTTLIsTenRoundTripsOutlastsNearbyCallers(t *testing.T) {
 	}
 }
 
-// dying is the backend of a process that dies once it has reserved the row for a renewal.
+// dying is the backend of a process that dies once it has posted a renewal.
 type dying struct {
-	reserving
+	posting
 	dead *atomic.Bool
 }
 
 var errDead = errors.New("the process is dead")
 
-func (d dying) Reserve(ctx context.Context, name string, p cas.Priority, length time.Duration) (string, error) {
+func (d dying) WriteOrPost(ctx context.Context, row cas.Row, data []byte, p cas.Post) (string, error) {
 	if d.dead.Load() {
 		return "", errDead
 	}
-	version, err := d.reserving.Reserve(ctx, name, p, length)
-	d.dead.Store(version != "" && p >= cas.UrgentPriority)
+	version, err := d.posting.WriteOrPost(ctx, row, data, p)
+	d.dead.Store(version == "" && p.Renews)
 	return version, err
 }
 
-func (d dying) Write(ctx context.Context, row cas.Row, data []byte) (string, error) {
+func (d dying) Read(ctx context.Context, name string) (cas.Row, error) {
 	if d.dead.Load() {
-		return "", errDead
+		return cas.Row{}, errDead
 	}
-	return d.reserving.Write(ctx, row, data)
+	return d.posting.Read(ctx, name)
 }
 
 func TestNearbyReadersOutlastADistantOneThatDiesWhileItRenews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
-		distant := dying{reserving{link{server: s, trip: 200 * time.Millisecond}}, new(atomic.Bool)}
+		distant := dying{posting{link{server: s, trip: 200 * time.Millisecond}}, new(atomic.Bool)}
 		lock, err := guard.Acquire(t.Context(), lockOn(t, open(t, distant), guard.Shared(), guard.TTL(9*time.Second)))
 		require.NoError(t, err)
 		defer nearbyReaders(t, s, 4, time.Second)()
@@ -175,12 +174,11 @@ func TestADistantWriterGetsItsTurnAmongReadersThatRenew(t *testing.T) {
 	}
 }
 
-// The manual promises this: a TTL of twelve round trips for each process that shares the name.
-func TestSharedHoldersWithinTheRowsCapacityLoseNothing(t *testing.T) {
+func TestSharedHoldersAtDifferentDistancesLoseNothing(t *testing.T) {
 	const trip = 40 * time.Millisecond
 	for _, processes := range []int{3, 10, 30} {
 		synctest.Test(t, func(t *testing.T) {
-			s, ttl := newServer(), time.Duration(12*processes)*trip
+			s, ttl := newServer(), 30*trip
 			for i := range processes {
 				store := s.client(t, trip-time.Duration(int(trip)/2*i/processes))
 				lock, err := guard.Acquire(t.Context(), lockOn(t, store, guard.Shared(), guard.TTL(ttl)))
@@ -190,18 +188,4 @@ func TestSharedHoldersWithinTheRowsCapacityLoseNothing(t *testing.T) {
 			time.Sleep(4 * ttl)
 		})
 	}
-}
-
-func TestARenewalsReservationEndsWithItsLease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newServer()
-		store := open(t, dying{reserving{link{server: s, trip: 100 * time.Millisecond}}, new(atomic.Bool)})
-		l := acquire(t, store, request("x"))
-		l.Until = time.Now().Add(100 * time.Millisecond)
-		_, err := store.Renew(t.Context(), l)
-		require.ErrorIs(t, err, errDead)
-		row, err := link{server: s}.Read(t.Context(), "x")
-		require.NoError(t, err)
-		assert.Equal(t, l.Until.Add(50*time.Millisecond).UTC(), row.Now.Add(row.Reserved), "the request took 50 ms to arrive")
-	})
 }

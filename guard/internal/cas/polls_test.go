@@ -15,7 +15,7 @@ import (
 
 // pooled is a backend whose reads need one of a few connections.
 type pooled struct {
-	reserving
+	posting
 	connections chan struct{}
 }
 
@@ -23,7 +23,7 @@ func (p pooled) Read(ctx context.Context, name string) (cas.Row, error) {
 	select {
 	case p.connections <- struct{}{}:
 		defer func() { <-p.connections }()
-		return p.reserving.Read(ctx, name)
+		return p.posting.Read(ctx, name)
 	case <-ctx.Done():
 		return cas.Row{}, ctx.Err()
 	}
@@ -33,7 +33,7 @@ func TestPollsLeaveConnectionsForOtherRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		holder := s.client(t, 0)
-		store := open(t, pooled{reserving{link{server: s, trip: 100 * time.Millisecond}}, make(chan struct{}, 16)})
+		store := open(t, pooled{posting{link{server: s, trip: 100 * time.Millisecond}}, make(chan struct{}, 16)})
 		for i := range 200 {
 			r := request(fmt.Sprint(i))
 			acquire(t, holder, r)

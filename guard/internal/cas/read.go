@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
@@ -36,29 +37,30 @@ func (s *Store) request(parent context.Context, call func(context.Context) error
 // pollsAtOnce leaves some of a backend's connections to requests that a caller waits for.
 const pollsAtOnce = 12
 
-// poll reads for waiters. A poll that gets no answer stops counting after a second.
-func (s *Store) poll(ctx context.Context, name string) (Row, error) {
+// poll reads for waiters, and returns no record after an error. Without an answer it stops counting after a second.
+func (s *Store) poll(name string) Row {
 	s.polls <- struct{}{}
 	leave := sync.OnceFunc(func() { <-s.polls })
 	defer leave()
 	defer time.AfterFunc(time.Second, leave).Stop()
-	return s.read(ctx, name)
+	row, _ := s.read(s.life, name)
+	return row
 }
 
 func (s *Store) read(ctx context.Context, name string) (row Row, err error) {
-	if err := validateName(name); err != nil {
-		return row, err
+	if name == "" || len(name) > maxName || !utf8.ValidString(name) {
+		return row, fmt.Errorf("%w: a name is 1 to %d bytes of UTF-8", guard.ErrInvalid, maxName)
 	}
 	sent := time.Now()
 	err = s.request(ctx, func(ctx context.Context) error {
 		row, err = s.backend.Read(ctx, name)
 		return err
 	})
-	if err == nil {
-		s.trip.Store(int64(time.Since(sent)))
-		row.applyDepartures()
+	if err != nil {
+		return Row{}, err
 	}
-	return row, err
+	s.trip.Store(int64(time.Since(sent)))
+	return row, nil
 }
 
 // Inspect implements [guard.Inspector].
@@ -114,16 +116,8 @@ func (s *Store) scanUntil(ctx context.Context, page func(context.Context, string
 			rows, cursor, err = page(ctx, cursor)
 			return err
 		})
-		if err != nil {
+		if err != nil || slices.ContainsFunc(rows, stop) || cursor == "" {
 			return err
-		}
-		for _, row := range rows {
-			if row.applyDepartures(); stop(row) {
-				return nil
-			}
-		}
-		if cursor == "" {
-			return nil
 		}
 	}
 }

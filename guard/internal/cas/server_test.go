@@ -20,13 +20,13 @@ type server struct {
 	mu     sync.Mutex
 	rows   map[string]storedRow
 	writes int
+	reads  int
 }
 
 type storedRow struct {
-	data, departed []byte
-	version        string
-	idle, reserved time.Time
-	priority       cas.Priority
+	data, inbox []byte
+	version     string
+	idle        time.Time
 }
 
 func newServer() *server { return &server{rows: map[string]storedRow{}} }
@@ -34,7 +34,7 @@ func newServer() *server { return &server{rows: map[string]storedRow{}} }
 func (s *server) row(name string) (cas.Row, error) {
 	stored, now := s.rows[name], time.Now().UTC()
 	r, err := cas.Decode(name, stored.data, now)
-	return cas.Row{Record: r, Version: stored.version, Now: now, Reserved: stored.reserved.Sub(now), Priority: stored.priority, Departed: stored.departed}, err
+	return cas.Row{Record: r, Version: stored.version, Now: now, Inbox: stored.inbox}, err
 }
 
 func (s *server) count() (rows, writes int) {
@@ -43,7 +43,13 @@ func (s *server) count() (rows, writes int) {
 	return len(s.rows), s.writes
 }
 
-// link is a backend without reservations.
+func (s *server) statements() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reads + s.writes
+}
+
+// link is a backend without an inbox.
 type link struct {
 	*server
 	trip        time.Duration
@@ -59,7 +65,7 @@ func (l link) travel(f func()) {
 }
 
 func (l link) Read(_ context.Context, name string) (row cas.Row, err error) {
-	l.travel(func() { row, err = l.row(name) })
+	l.travel(func() { l.reads++; row, err = l.row(name) })
 	return row, err
 }
 
@@ -70,7 +76,7 @@ func (l link) Write(_ context.Context, row cas.Row, data []byte) (version string
 	l.travel(func() {
 		if l.writes++; l.rows[row.Name].version == row.Version {
 			version = rand.Text()
-			l.rows[row.Name] = storedRow{data: data, version: version, idle: row.IdleFrom(), departed: l.rows[row.Name].departed[len(row.Departed):]}
+			l.rows[row.Name] = storedRow{data: data, version: version, idle: row.IdleFrom()}
 		}
 	})
 	return version, nil
@@ -95,27 +101,42 @@ func (l link) Sweep(context.Context) error {
 	return nil
 }
 
-type reserving struct{ link }
+type posting struct{ link }
 
-func (l reserving) Reserve(_ context.Context, name string, p cas.Priority, d time.Duration) (version string, _ error) {
+func (l posting) Read(ctx context.Context, name string) (cas.Row, error) {
+	row, err := l.link.Read(ctx, name)
+	if row.Inbox == nil {
+		row.Inbox = []byte{}
+	}
+	return row, err
+}
+
+func (l posting) WriteOrPost(_ context.Context, row cas.Row, data []byte, p cas.Post) (version string, _ error) {
+	if l.beforeWrite != nil {
+		l.beforeWrite()
+	}
 	l.travel(func() {
-		if r, ok := l.rows[name]; ok && (r.priority < p || !time.Now().Before(r.reserved)) {
+		l.writes++
+		switch r, ok := l.rows[row.Name]; {
+		case r.version == row.Version:
 			version = rand.Text()
-			r.version, r.priority, r.reserved = version, p, time.Now().Add(d)
-			l.rows[name] = r
+			l.rows[row.Name] = storedRow{data: data, version: version, idle: row.IdleFrom(), inbox: slices.Concat(p.Receipts, r.inbox[len(row.Inbox):])}
+		case ok:
+			r.inbox = slices.Concat(r.inbox, p.Note)
+			l.rows[row.Name] = r
 		}
 	})
 	return version, nil
 }
 
-func (l reserving) Depart(_ context.Context, name string, notes []byte) (noted bool, _ error) {
-	l.travel(func() {
-		if r, ok := l.rows[name]; ok && len(r.departed)+len(notes) <= cas.MaxDeparted {
-			r.departed, noted = slices.Concat(r.departed, notes), true
-			l.rows[name] = r
-		}
-	})
-	return noted, nil
+// touch defeats the writes that are on their way, as a writer that ignores the inbox does.
+func (s *server) touch(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r, ok := s.rows[name]; ok {
+		r.version = rand.Text()
+		s.rows[name] = r
+	}
 }
 
 func open(t *testing.T, b cas.Backend) *cas.Store {
@@ -131,7 +152,7 @@ func open(t *testing.T, b cas.Backend) *cas.Store {
 // client returns the store of a new process at that round trip from s.
 func (s *server) client(t *testing.T, trip time.Duration) *cas.Store {
 	t.Helper()
-	return open(t, reserving{link{server: s, trip: trip}})
+	return open(t, posting{link{server: s, trip: trip}})
 }
 
 func request(name string) guard.Request {

@@ -6,24 +6,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/guard/internal/cas"
 )
-
-func TestTryTakesAFreeNameThatADeadClientReserved(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newServer()
-		name := lockOn(t, s.client(t, 2*time.Millisecond))
-		require.NoError(t, guard.Do(t.Context(), name, nothing))
-		_, err := reserving{link{server: s}}.Reserve(t.Context(), "x", 0, cas.MaxReservation)
-		require.NoError(t, err)
-		ran, err := guard.Try(t.Context(), name, nothing)
-		require.NoError(t, err)
-		assert.True(t, ran)
-	})
-}
 
 // Another process withdraws a request, which changes the row and takes nothing.
 func TestALostRaceForAFreeNameSkipsNoWork(t *testing.T) {
@@ -42,22 +27,28 @@ func TestAReaderIsNotSkippedBecauseAnotherRenews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, r := newServer(), request("x")
 		r.Places = 100
-		acquire(t, s.client(t, 0), r)
-		_, err := reserving{link{server: s}}.Reserve(t.Context(), "x", cas.UrgentPriority, cas.MaxReservation)
-		require.NoError(t, err)
-		ran, err := guard.Try(t.Context(), lockOn(t, s.client(t, 2*time.Millisecond), guard.AtMost(100)), nothing)
-		assert.True(t, ran || err != nil, "99 permits are free")
+		other := s.client(t, 0)
+		l := acquire(t, other, r)
+		renew := func() {
+			time.Sleep(time.Millisecond)
+			_, err := other.Renew(t.Context(), l)
+			assert.NoError(t, err)
+		}
+		name := lockOn(t, open(t, posting{link{server: s, trip: 2 * time.Millisecond, beforeWrite: renew}}), guard.AtMost(100))
+		ran, err := guard.Try(t.Context(), name, nothing)
+		assert.NoError(t, err)
+		assert.True(t, ran, "99 permits are free")
 	})
 }
 
 func TestATryThatRivalsAlwaysOutrunSeesNoOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newServer()
-		rival := lockOn(t, s.client(t, 0))
-		run := func() { assert.NoError(t, guard.Do(t.Context(), rival, nothing)) }
+	onBoth(t, func(f fleet) {
+		rival, distant := f.start(0).Name("x"), f.start(300*time.Millisecond)
+		run := func() { assert.NoError(f, guard.Do(f.Context(), rival, nothing)) }
 		run()
+		assert.NoError(f, guard.Do(f.Context(), distant.Name("x"), nothing))
 		time.AfterFunc(300*time.Millisecond, run)
-		_, err := guard.Try(t.Context(), lockOn(t, s.client(t, 300*time.Millisecond)), nothing)
-		assert.NoError(t, err)
+		_, err := guard.Try(f.Context(), distant.Name("x"), nothing)
+		assert.NoError(f, err)
 	})
 }

@@ -8,164 +8,153 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/record"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
-// update applies operations to one record until no other write comes between.
+// update applies operations to one record until all are answered.
 type update struct {
-	store    *Store
-	name     string
-	ops      []*operation
-	reserved string // the version that this update's reservation gave the row
+	store *Store
+	name  string
+	ops   []*operation
 }
 
-func (u *update) dropWithdrawn() {
-	u.ops = slices.DeleteFunc(u.ops, func(op *operation) bool { return op.withdrawn.Load() })
-}
-
-// attempt reads and writes at most once. It removes the operations that it has answered. The methods
-// that it calls return neither answers nor an error if the attempt has to be repeated.
-func (u *update) attempt() {
-	var answers []error
-	var err error
-	if row, ok := u.store.takeWritten(u.name); ok && len(u.ops) == 1 && u.ops[0].timeless {
-		answers, err = u.tryUnread(row)
-	} else {
-		answers, err = u.try()
-	}
-	if answers == nil && err == nil {
-		return
-	}
-	for i, op := range u.ops {
-		if err != nil {
-			op.answer <- err
-		} else {
-			op.answer <- answers[i]
+// answer sends the results of the operations for which done is true. It removes those, and the withdrawn ones.
+func (u *update) answer(done func(*operation) bool) {
+	u.ops = slices.DeleteFunc(u.ops, func(op *operation) bool {
+		if done(op) {
+			op.answer <- op.result
+			return true
 		}
-	}
-	u.ops = nil
+		return op.withdrawn.Load()
+	})
 }
 
-func (u *update) try() ([]error, error) {
-	if err := u.reserve(); err != nil {
-		return nil, err
+// attempt reads and writes at most once.
+func (u *update) attempt() (err error) {
+	// The number is drawn before withdrawn operations are dropped, so their abandonment gets a higher one.
+	s, began, seq := u.store, time.Now(), u.store.seq.Add(1)
+	// A release may start from the row that this process wrote last. Then only a successful write is an answer.
+	row, unread := s.takeWritten(u.name)
+	if unread = unread && len(u.ops) == 1 && u.ops[0].timeless && u.ops[0].seq == 0; unread {
+		seq = 0 // The row's time is too old for a note or a receipt.
+	} else if row, err = s.read(s.life, u.name); err != nil {
+		return err
 	}
-	s, began := u.store, time.Now()
-	row, err := s.read(s.life, u.name)
-	if err != nil {
-		return nil, err
-	}
-	for _, op := range u.ops { // This comes first, so that a caller who withdraws either sees it or is dropped.
-		op.read.Store(true)
-	}
-	u.dropWithdrawn() // The owner of such a request may have been abandoned before this read.
 	row.Compact(row.Now)
-	if u.mustYield(row) {
-		return u.yield(row, time.Since(began))
+	in := decodeInbox(row)
+	// Only a receipt proves that a note cannot grant the name after a refusal.
+	settled := in.receipts[s.id].Seq
+	unsettled := func(op *operation) bool { return op.seq > settled }
+	u.answer(func(op *operation) bool {
+		op.read.Store(true) // A caller who withdraws either sees this, or is dropped before any write.
+		return !unsettled(op) && (op.shown(row) || op.outrun(row))
+	})
+	if len(u.ops) == 0 {
+		return nil
 	}
-	blocker := row.Blocker(row.Now)
-	answers, data, err := u.apply(&row)
-	if data == nil {
-		return answers, err
-	}
-	u.noteDelay(blocker, answers)
-	written, err := u.write(row, data)
-	if err != nil {
-		return nil, err
-	}
-	s.attempt.Store(int64(min(time.Since(began), MaxReservation)))
+	mustWrite := len(in.notes) > 0 || slices.ContainsFunc(u.ops, unsettled)
+	row.Updated = row.Now
+	before, _ := encode(row.Record) // A record that cannot be encoded fails below.
+	post := u.apply(row, in, seq, time.Since(began))
+	data, err := encode(row.Record)
 	switch {
-	case row.Version == "": // The row exists now, and the next attempt applies the steps.
-		return nil, nil
-	case written:
-		return answers, nil
-	}
-	u.noteDelay(blocker, nil)
-	for _, op := range u.ops {
-		op.conflicts, op.lost = op.conflicts+1, true
-	}
-	return nil, u.depart(u.answerSome(answers, refuseWaiter))
-}
-
-// answerSome answers and removes the operations for which early says so, and returns the answers of
-// the others.
-func (u *update) answerSome(answers []error, early func(*operation, error) (bool, error)) (rest []error) {
-	var ops []*operation
-	for i, op := range u.ops {
-		if now, answer := early(op, answers[i]); now {
-			op.answer <- answer
-		} else {
-			ops, rest = append(ops, op), append(rest, answers[i])
+	case err != nil:
+		return storekit.Unavailable(err)
+	case unread && u.ops[0].result.err != nil:
+		return nil
+	case mustWrite || !bytes.Equal(before, data):
+		written, err := u.write(row, data, post)
+		s.attempt.Store(int64(min(time.Since(began), maxAttempt)))
+		if err != nil || row.Version == "" { // If the row exists now, the next attempt applies the calls.
+			return err
+		}
+		if !written { // A refusal is true of the row that was read, and a Guard takes a wait without one for an outage.
+			u.answer(func(op *operation) bool { op.lost = true; return op.result.err != nil && !unsettled(op) })
+			return nil
 		}
 	}
-	u.ops = ops
-	return rest
+	u.answer(func(*operation) bool { return true })
+	return nil
 }
 
-// apply runs the steps. It returns no data if nothing has to be written.
-func (u *update) apply(row *Row) (answers []error, data []byte, err error) {
-	row.Updated = row.Now
-	before, err := encode(row.Record)
-	if err != nil {
-		return nil, nil, storekit.Unavailable(err)
+// apply runs the inbox and then the operations that it has not carried out. It returns the change to the inbox.
+func (u *update) apply(row Row, in inbox, seq int64, readTook time.Duration) (p Post) {
+	s := u.store
+	in.apply(row)
+	// Its life covers a write and the next read with room to spare, yet a dead process's note soon expires.
+	mine := note{From: s.id, Seq: seq, Until: row.Now.Add(min(time.Second+4*(readTook+time.Duration(s.attempt.Load())), maxNoteLife))}
+	for _, op := range u.ops {
+		p.Renews, p.Waited = p.Renews || op.Verb == verbRenew, max(p.Waited, time.Since(op.since))
+		if op.seq <= in.receipts[s.id].Seq && op.shown(row) {
+			continue
+		}
+		op.result = op.apply(row.Record, row.Now)
+		if c, ok := op.toPost(); ok && row.Inbox != nil && seq > 0 {
+			if mine.Calls = append(mine.Calls, c); op.result.err == nil {
+				op.seq, op.posted = seq, row.Now
+			}
+		}
 	}
-	answers = make([]error, len(u.ops))
-	for i, op := range u.ops {
-		answers[i] = op.step(row.Record, row.Now)
-	}
-	if data, err = encode(row.Record); err == nil && bytes.Equal(before, data) && (row.Reserved <= 0 || row.Version != u.reserved) {
-		return answers, nil, nil
-	}
-	switch extra := len(row.Retired) - maxRetired; {
-	case row.Version == "": // A sweep brings "no row" back, so a late creation must not grant its old token.
-		row.Record = &record.Record{Name: u.name, Updated: row.Now}
-		data, err = encode(row.Record)
-	case extra > 0:
+	if extra := len(row.Retired) - maxRetired; extra > 0 {
 		byEnd := func(a, b string) int { return row.Retired[a].Until.Compare(row.Retired[b].Until) }
 		for _, owner := range slices.SortedFunc(maps.Keys(row.Retired), byEnd)[:extra] {
 			delete(row.Retired, owner)
 		}
-		data, err = encode(row.Record)
 	}
-	if err != nil {
-		return nil, nil, storekit.Unavailable(err)
+	if row.Inbox != nil {
+		in.acknowledge(s.id, seq, row.Now)
+		p.Receipts = encodeNotes(slices.Collect(maps.Values(in.receipts))...)
 	}
-	return answers, data, nil
+	if mine.Calls != nil {
+		p.Note = encodeNotes(mine)
+	}
+	return p
 }
 
-func (u *update) write(row Row, data []byte) (written bool, err error) {
+func (u *update) write(row Row, data []byte, p Post) (written bool, err error) {
 	s, creates := u.store, row.Version == ""
+	if creates { // A sweep brings "no row" back, so a late creation must not grant its old token.
+		row.Record = &record.Record{Name: u.name, Updated: row.Now}
+		data, _ = encode(row.Record)
+	}
 	err = s.request(s.life, func(ctx context.Context) error {
-		row.Version, err = s.backend.Write(ctx, row, data)
+		if s.poster == nil || creates {
+			row.Version, err = s.backend.Write(ctx, row, data)
+		} else {
+			row.Version, err = s.poster.WriteOrPost(ctx, row, data, p)
+		}
 		return err
 	})
-	if errors.Is(err, ErrFull) {
+	switch written = err == nil && row.Version != ""; {
+	case errors.Is(err, ErrFull):
 		s.sweepForRoom()
-	}
-	if err != nil || row.Version == "" {
-		return false, err
-	}
-	if creates {
+	case written && creates:
 		s.sweepSometimes()
+	case written:
+		row.Inbox = p.Receipts
+		s.noteWritten(row, len(data))
 	}
-	s.noteWritten(row, len(data))
-	return true, nil
+	return written, err
 }
 
-// noteDelay marks the operations that answers refuse, or all of them if there are no answers.
-func (u *update) noteDelay(blocker guard.State, answers []error) {
-	for i, op := range u.ops {
-		if answers == nil || errors.Is(answers[i], guard.ErrHeld) {
-			op.delay.Store(&delay{blocker, time.Now().Add(minReservation + 6*time.Duration(u.store.trip.Load()))})
-		}
+// noteWritten remembers a small record with one holder, which saves the read of its release.
+func (s *Store) noteWritten(row Row, size int) {
+	if len(row.Holders) != 1 || len(row.Queue) > 0 || size+len(row.Inbox)+len(row.Object) > 4<<10 {
+		return
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.written) >= maxWritten {
+		clear(s.written)
+	}
+	s.written[row.Name] = row
 }
 
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+func (s *Store) takeWritten(name string) (Row, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	row, ok := s.written[name]
+	delete(s.written, name)
+	return row, ok
 }

@@ -4,11 +4,13 @@ import (
 	"context"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/record"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
@@ -34,6 +36,7 @@ type watch struct {
 	seen    guard.State
 	seenAt  time.Time
 	report  int64 // the number of the one that set seen
+	ahead   int   // the position of the first of owners in the queue, or -1
 }
 
 type waiter struct {
@@ -51,23 +54,23 @@ func (ws *waiters) minPause() time.Duration {
 }
 
 // follow returns the channel that tells q's owner to ask again. Its request began after that many reports.
-func (s *Store) follow(q guard.Request, blocker guard.State, reports int64) <-chan struct{} {
+func (s *Store) follow(q guard.Request, res result, reports int64) <-chan struct{} {
 	ws, now := &s.waiters, time.Now()
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	w := ws.names[q.Name]
 	if w == nil {
 		ctx, stop := context.WithCancel(s.life)
-		w = &watch{stop: stop, owners: map[string]*waiter{}}
+		w = &watch{stop: stop, owners: map[string]*waiter{}, ahead: res.position}
 		ws.names[q.Name] = w
 		go s.observe(ctx, q.Name, w)
 	}
 	if w.owners[q.Owner] == nil {
 		w.changed = now
 	}
-	one := &waiter{make(chan struct{}, 1), now, now.Add(blocker.RetryIn), blocker.Rests}
+	one := &waiter{make(chan struct{}, 1), now, now.Add(res.held.RetryIn), res.held.Rests}
 	w.owners[q.Owner] = one
-	if s.reserver == nil && w.report > reports && w.concerns(one) { // An event may have overtaken the refusal.
+	if s.poster == nil && w.report > reports && w.concerns(one) { // An event may have overtaken the refusal.
 		one.notify()
 	}
 	return one.wake
@@ -94,9 +97,7 @@ func (ws *waiters) closeIfUnusedLocked(name string, w *watch) {
 func (s *Store) observe(ctx context.Context, name string, w *watch) {
 	defer s.report(name, w, Row{}, time.Time{}) // After Close the waiters have to find out.
 	for ctx.Err() == nil {
-		s.waiters.mu.Lock()
-		pause := min(time.Since(w.changed)/4, maxPollPause)
-		s.waiters.mu.Unlock()
+		pause := s.pollPause(w)
 		if watcher, ok := s.backend.(Watcher); ok {
 			began := time.Now()
 			_ = storekit.Call("panic", func() error {
@@ -104,16 +105,25 @@ func (s *Store) observe(ctx context.Context, name string, w *watch) {
 			})
 			pause = rewatchPause + rand.N(rewatchPause) - time.Since(began)
 		}
-		if sleep(ctx, max(pause, s.waiters.minPause())); ctx.Err() != nil {
+		select {
+		case <-time.After(max(pause, s.waiters.minPause())):
+		case <-ctx.Done():
 			return
 		}
 		sent := time.Now()
-		row, err := s.poll(s.life, name)
-		if err != nil {
-			row = Row{}
-		}
-		s.report(name, w, row, sent)
+		s.report(name, w, s.poll(name), sent)
 	}
+}
+
+// pollPause grows while nothing happens, and with each waiter that has to take its turn before.
+func (s *Store) pollPause(w *watch) time.Duration {
+	s.waiters.mu.Lock()
+	defer s.waiters.mu.Unlock()
+	quiet, trip := time.Since(w.changed)/4, time.Duration(s.trip.Load())
+	if w.ahead < 2 {
+		return min(quiet, maxPollPause)
+	}
+	return min(time.Duration(w.ahead)*max(quiet, trip/2, time.Millisecond), 2*(maxPollPause+trip))
 }
 
 // report notifies the waiters that a row concerns; it was read after sent. Without a record it
@@ -124,16 +134,19 @@ func (s *Store) report(name string, w *watch, row Row, sent time.Time) {
 	defer ws.mu.Unlock()
 	if row.Record != nil {
 		row.Expire(row.Now)
-		if row.Highest != w.seen.Mark {
+		ahead := slices.IndexFunc(row.Queue, func(q *record.Waiter) bool { return w.owners[q.Owner] != nil })
+		if row.Highest != w.seen.Mark || ahead != w.ahead {
 			w.changed = now
 		}
-		w.seen, w.seenAt, w.report = row.Blocker(row.Now), now, ws.reports.Add(1)
+		w.seen, w.seenAt, w.report, w.ahead = row.Blocker(row.Now), now, ws.reports.Add(1), ahead
 	}
 	for owner, one := range w.owners {
 		switch {
-		case row.Record == nil, s.reserver == nil && w.concerns(one):
+		case row.Record == nil, s.poster == nil && w.concerns(one):
 			one.notify()
-		case s.reserver != nil && !sent.Before(one.asked) && (row.ShouldAsk(owner) || w.seen.Rests && !one.coolDown):
+		case s.poster == nil || sent.Before(one.asked):
+		case row.ShouldAsk(owner), w.seen.Rests && !one.coolDown,
+			row.Position(owner) == 0 && len(decodeInbox(row).notes) > 0: // A process may have posted its release and exited.
 			one.notify()
 		}
 	}

@@ -13,6 +13,9 @@ type Limits struct {
 	Waiters int           // A further request is refused without a position in the queue.
 	Holders int           // It caps the permits of a request.
 	Slack   time.Duration // The caller is this slow to react, which lengthens its turn.
+
+	// Refused is set if the caller already has a refusal with this RetryIn. It may then only join the queue.
+	Refused time.Duration
 }
 
 // Acquire is the step for [guard.Store.Acquire]. The lease counts from sent, by the caller's clock.
@@ -38,7 +41,7 @@ func (r *Record) Acquire(q guard.Request, sent, now time.Time, limits Limits) (g
 		r.dequeue(q.Owner)
 		r.notifyFirst()
 		return guard.Lease{}, r.refuse(now)
-	case len(r.Queue) > 0 && r.Queue[0].Owner != q.Owner, !r.admits(p.Permits):
+	case limits.Refused > 0, len(r.Queue) > 0 && r.Queue[0].Owner != q.Owner, !r.admits(p.Permits):
 		r.callFirst(now)
 		held := r.refuse(now)
 		if q.Queue {

@@ -29,7 +29,7 @@ func (r *Record) enqueue(p Party, held *guard.HeldError, now time.Time, limits L
 		r.Queue = append(r.Queue, &Waiter{Party: p, Slack: limits.Slack})
 	}
 	w := r.Queue[at]
-	w.Until, w.Called = now.Add(held.RetryIn+waiterGrace+w.Slack), false
+	w.Until, w.Called = now.Add(max(held.RetryIn, limits.Refused)+waiterGrace+w.Slack), false
 	if held.RetryIn == 0 { // The name is free, and it is the turn of a waiter that may be dead.
 		held.RetryIn = Turn
 	}

@@ -58,7 +58,7 @@ func (s *mysqlServer) begin(t *tb.T, _ *Play) ground {
 		t.Fatal(err)
 	}
 	m.faults[Killed] = instant(m.killConnections)
-	m.faults[Migration] = instant(func() error { return m.exec(mysqlstore.Schema()) })
+	m.faults[Migration] = instant(func() error { return m.exec(mysqlstore.Migration()) })
 	m.faults[OldSnapshot] = lasting(func(lasts time.Duration) error {
 		return m.exec(fmt.Sprintf("BEGIN; SELECT COUNT(*) FROM holdfast; DO SLEEP(%f); ROLLBACK", lasts.Seconds()))
 	})

@@ -16,6 +16,9 @@ import (
 const (
 	table1 = `CREATE TABLE holdfast (name VARBINARY(512) NOT NULL PRIMARY KEY, version VARBINARY(32) NOT NULL, record LONGBLOB NOT NULL,
 		reserved BIGINT NOT NULL DEFAULT 0, priority TINYINT NOT NULL DEFAULT 0, discard BIGINT NOT NULL, departed BLOB, KEY (discard)) ENGINE=InnoDB`
+	table2 = `CREATE TABLE holdfast (name VARBINARY(512) NOT NULL PRIMARY KEY, version VARBINARY(32) NOT NULL, record LONGBLOB NOT NULL,
+		reserved BIGINT NOT NULL DEFAULT 0, priority TINYINT NOT NULL DEFAULT 0, discard BIGINT NOT NULL, departed BLOB, inbox LONGBLOB,
+		KEY (discard)) ENGINE=InnoDB`
 	record1 = `{"format":1,"name":"é/1","highest":1893456000000000,"updated":"2030-01-01T00:00:00Z",
 		"holders":[{"owner":"o","label":"web-1","until":"2030-01-01T00:01:00Z","token":1893456000000000,"since":"2030-01-01T00:00:00Z"}],
 		"queue":[{"owner":"w/1","until":"2030-01-01T00:01:02Z"}],
@@ -23,16 +26,30 @@ const (
 	row1 = `INSERT holdfast VALUES (X'c3a92f31', 'ABCDEFGHIJKLMNOPQRSTUVWXYZ', ?, 1893456000200000, 1, 1893466800000000, 'w%2F1 ')`
 )
 
-func TestTheStoredFormatIsFrozen(t *testing.T) {
+func TestATableOfTheFirstFormatOpensWhole(t *testing.T) {
+	t.Parallel()
+	t.Run("before the migration", func(t *testing.T) { openFirstFormat(t, false) })
+	t.Run("after the migration", func(t *testing.T) { openFirstFormat(t, true) })
+}
+
+func TestTheTableIsFrozen(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, d database) {
 		current := d.row(t, "SHOW CREATE TABLE holdfast")
 		d.exec(t, "DROP TABLE holdfast")
-		d.exec(t, table1)
-		d.exec(t, row1, record1)
-		d.exec(t, mysqlstore.Schema())
+		d.exec(t, table2)
 		assert.Equal(t, current, d.row(t, "SHOW CREATE TABLE holdfast"))
+	})
+}
 
+func openFirstFormat(t *testing.T, migrate bool) {
+	t.Helper()
+	onBoth(t, func(t *testing.T, d database) {
+		d.unmigrated(t)
+		d.exec(t, row1, record1)
+		if migrate {
+			require.NoError(t, mysqlstore.Migrate(t.Context(), d.admin))
+		}
 		s := open(t, d.after(0)+"&time_zone='-09:30'")
 		l, err := s.Renew(t.Context(), guard.Lease{Request: guard.Request{Name: "é/1", Owner: "o", TTL: 2 * time.Minute}})
 		require.NoError(t, err)

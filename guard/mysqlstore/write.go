@@ -1,0 +1,73 @@
+package mysqlstore
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/holdfast-go/holdfast/guard/internal/cas"
+)
+
+// maxInbox is the size from which an inbox takes no more notes. Their calls then only try again.
+const maxInbox = 1 << 20
+
+// These are the results of a write that has a note.
+const (
+	swapped      = 1
+	lostToLegacy = 2
+)
+
+type assignment struct{ column, value string }
+
+// newVersion is random, since a counter would start again after a deletion.
+func (t table) newVersion() string { return t.versionPrefix + rand.Text()[len(t.versionPrefix):] }
+
+// discard keeps an idle row for one to two hours. The rounding spares most writes a change of the index.
+func discard(row cas.Row) int64 {
+	return row.IdleFrom().Truncate(time.Hour).Add(2 * time.Hour).UnixMicro()
+}
+
+// Write creates a row. Package cas changes one with WriteOrPost.
+func (t table) Write(ctx context.Context, row cas.Row, data []byte) (string, error) {
+	version := t.newVersion()
+	done, err := t.exec(ctx, fmt.Sprintf(`INSERT holdfast SET version = X'%x', record = X'%x', discard = %d, name = X'%x'`, version, data, discard(row), row.Name))
+	if !done.changed {
+		return "", err
+	}
+	return version, nil
+}
+
+// WriteOrPost needs one statement for either outcome, which LAST_INSERT_ID passes to the client. A server
+// evaluates the assignments in order or all at once, depending on its mode, so the version comes last.
+//
+// Source: https://dev.mysql.com/doc/refman/8.4/en/information-functions.html#function_last-insert-id
+func (t table) WriteOrPost(ctx context.Context, row cas.Row, data []byte, p cas.Post) (string, error) {
+	version, began := t.newVersion(), time.Now()
+	wins := fmt.Sprintf(`version = X'%x'%s`, row.Version, t.unreserved(row))
+	var set strings.Builder
+	for _, a := range append(legacyColumns(row), assignment{"record", fmt.Sprintf(`X'%x'`, data)}, assignment{"discard", fmt.Sprint(discard(row))}) {
+		fmt.Fprintf(&set, `%s = IF(%s, %s, %[1]s), `, a.column, wins, a.value)
+	}
+	if row.Inbox != nil { // CONCAT_WS skips a NULL.
+		fmt.Fprintf(&set, `inbox = IF(%s, CONCAT_WS(X'', X'%x', SUBSTRING(inbox, %d)), IF(LENGTH(inbox) >= %d, inbox, CONCAT_WS(X'', inbox, X'%x'))), `,
+			wins, p.Receipts, len(row.Inbox)+1, maxInbox, p.Note)
+	}
+	condition := ""
+	if p.Note == nil {
+		condition = ` AND ` + wins
+	}
+	done, err := t.exec(ctx, fmt.Sprintf(
+		`UPDATE holdfast SET %sversion = IF(LAST_INSERT_ID(IF(%s, %d, IF(%s, %d, 0))) = %[3]d, X'%[6]x', version) WHERE @@autocommit AND name = X'%x'%s`,
+		&set, wins, swapped, legacyVersion, lostToLegacy, version, row.Name, condition))
+	switch {
+	case err != nil:
+		return "", err
+	case done.changed && (p.Note == nil || done.id == swapped):
+		return version, nil
+	case ignoresInbox(row) || done.id == lostToLegacy:
+		return "", t.reserve(ctx, row.Name, p, time.Since(began))
+	}
+	return "", nil
+}

@@ -1,0 +1,84 @@
+package mysqlstore_test
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/mysqlstore"
+)
+
+func TestMigrationsRunRepeatedlyAndConcurrently(t *testing.T) {
+	onBoth(t, func(t *testing.T, d database) {
+		current := d.row(t, "SHOW CREATE TABLE holdfast")
+		script := connect(t, d.dsn+unusual+"&multiStatements=true")
+		for _, prepare := range []func(*testing.T){d.unmigrated, func(*testing.T) {}, func(t *testing.T) { d.exec(t, "DROP TABLE holdfast") }} {
+			prepare(t)
+			var all sync.WaitGroup
+			for range 6 {
+				all.Go(func() { assert.NoError(t, mysqlstore.Migrate(t.Context(), d.admin)) })
+				all.Go(func() {
+					_, err := script.ExecContext(t.Context(), mysqlstore.Migration())
+					assert.NoError(t, err)
+				})
+			}
+			all.Wait()
+			assert.Equal(t, current, d.row(t, "SHOW CREATE TABLE holdfast"))
+		}
+		var tidy bool
+		require.NoError(t, script.QueryRow("SELECT IS_FREE_LOCK('holdfast.migration') AND @@lock_wait_timeout = @@global.lock_wait_timeout").Scan(&tidy))
+		assert.True(t, tidy)
+		require.ErrorIs(t, mysqlstore.Migrate(t.Context(), nil), guard.ErrInvalid)
+	})
+}
+
+func TestARunningStoreAsksForTheMigrationAndThenUsesTheInbox(t *testing.T) {
+	onBoth(t, func(t *testing.T, d database) {
+		d.unmigrated(t)
+		s := open(t, d.dsn)
+		l := acquire(t, s, "x")
+		require.NoError(t, s.Check(t.Context()))
+		assert.Contains(t, advice(t, s)["schema"], `"holdfast schema --apply" or mysqlstore.Migrate`)
+
+		require.NoError(t, mysqlstore.Migrate(t.Context(), d.admin))
+		assert.Empty(t, advice(t, s)["schema"])
+		require.ErrorIs(t, refusal(t, open(t, d.dsn)), guard.ErrHeld)
+		require.NoError(t, s.Release(t.Context(), l))
+		assert.Greater(t, acquire(t, s, "x").Token, l.Token)
+		assert.Contains(t, d.row(t, "SELECT inbox FROM holdfast WHERE name = 'x'")[0], `"seq"`)
+	})
+}
+
+func TestAMigrationBehindABackupGivesUpAndCostsNoLease(t *testing.T) {
+	onBoth(t, func(t *testing.T, d database) {
+		d.unmigrated(t)
+		l, err := guard.Acquire(t.Context(), lockOn(t, d.dsn, guard.TTL(4*time.Second)))
+		require.NoError(t, err)
+		backup, err := connect(t, d.dsn).Begin()
+		require.NoError(t, err)
+		defer backup.Rollback()
+		require.NoError(t, backup.QueryRow("SELECT COUNT(*) FROM holdfast").Scan(new(int)))
+		require.ErrorContains(t, mysqlstore.Migrate(t.Context(), d.admin), "a backup or a transaction")
+		require.NoError(t, l.Release())
+
+		require.NoError(t, backup.Rollback())
+		require.NoError(t, mysqlstore.Migrate(t.Context(), d.admin))
+		assert.Equal(t, []string{"1"}, d.row(t, "SELECT @@lock_wait_timeout = @@global.lock_wait_timeout"))
+	})
+}
+
+func TestATableWithOtherColumns(t *testing.T) {
+	t.Parallel()
+	onBoth(t, func(t *testing.T, d database) {
+		d.exec(t, "ALTER TABLE holdfast ADD COLUMN created TIMESTAMP DEFAULT CURRENT_TIMESTAMP FIRST")
+		s := open(t, d.dsn+unusual)
+		acquire(t, s, "x")
+		assert.Equal(t, []string{"x"}, list(t, s))
+		d.exec(t, "ALTER TABLE holdfast DROP COLUMN record")
+		require.ErrorIs(t, refusal(t, open(t, d.dsn)), guard.ErrUnsupported)
+	})
+}
