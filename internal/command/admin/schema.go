@@ -70,7 +70,7 @@ func Schema(args []string) int {
 	case err != nil:
 		return cli.Explain("schema", schemaUsage, err)
 	case o.apply:
-		return apply(store, o.preconditions()+script)
+		return o.applyTo(store, o.preconditions()+script)
 	case o.dialect != "mysql": // Functions contain semicolons, but MySQL takes one statement at a time.
 		script = "-- +goose StatementBegin\n" + script + "-- +goose StatementEnd\n"
 	}
@@ -115,7 +115,9 @@ func (o *schemaOptions) script(store *stores.Store) (script string, err error) {
 	case o.dialect == postgres:
 		script, err = stores.PostgresSchema(o.store.Schema)
 	case o.dialect == "mysql" && o.store.Schema == "":
-		script = mysqlstore.Schema()
+		if !o.apply { // Otherwise Store.Migrate does it, which can repeat a step.
+			script = mysqlstore.Migration()
+		}
 	default:
 		err = errors.New("locks need --dialect postgres, or mysql without --schema; otherwise add --only fences")
 	}
@@ -157,10 +159,17 @@ func (o *schemaOptions) preconditions() (script string) {
 	return script
 }
 
-func apply(store *stores.Store, script string) int {
+func (o *schemaOptions) applyTo(store *stores.Store, script string) int {
 	ctx, stop := cli.Interruptible(context.Background())
 	defer stop()
-	if err := store.Exec(ctx, script); err != nil {
+	var err error
+	if store.Migrate != nil && o.only != "fences" {
+		err = store.Migrate(ctx)
+	}
+	if err == nil && script != "" {
+		err = store.Exec(ctx, script)
+	}
+	if err != nil {
 		if code, interrupted := cli.Interrupted(ctx); interrupted {
 			return code
 		}

@@ -35,15 +35,23 @@ func openMySQL(_ Config, addresses []Address) (*Store, error) {
 		return nil, errors.New("the MySQL driver refuses this combination of parameters")
 	}
 	config.MultiStatements = true
-	return &Store{Locks: store, Close: func() { _ = store.Close() }, Dialect: "mysql", Exec: func(ctx context.Context, script string) error {
+	withDB := func(use func(*sql.DB) error) error {
 		db, err := sql.Open("mysql", config.FormatDSN())
 		if err != nil {
 			return err
 		}
 		defer db.Close()
-		_, err = db.ExecContext(ctx, script)
-		return err
-	}}, nil
+		return use(db)
+	}
+	return &Store{
+		Locks: store, Close: func() { _ = store.Close() }, Dialect: "mysql",
+		Exec: func(ctx context.Context, script string) error {
+			return withDB(func(db *sql.DB) error { _, err := db.ExecContext(ctx, script); return err })
+		},
+		Migrate: func(ctx context.Context) error {
+			return withDB(func(db *sql.DB) error { return mysqlstore.Migrate(ctx, db) })
+		},
+	}, nil
 }
 
 func mysqlConfig(a Address) (*mysql.Config, error) {

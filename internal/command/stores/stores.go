@@ -70,6 +70,9 @@ type Store struct {
 	Dialect string
 	Exec    func(ctx context.Context, script string) error
 
+	// Migrate creates or updates the table for locks. It is unset if a script does that.
+	Migrate func(context.Context) error
+
 	// Redis has a function for each logical Redis, which returns its client.
 	Redis []func(context.Context) redis.UniversalClient
 }

@@ -1,13 +1,30 @@
 package compat_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/holdfast-go/holdfast/guard/mysqlstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 )
+
+func TestCommandMigratesMySQL(t *testing.T) {
+	server := mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync)
+	env := append(fullCommand(t), "HOLDFAST_STORE="+fmt.Sprintf("mysql://%s:%s@%s/%s", mysqlserver.User, mysqlserver.Password, server.Addr(), mysqlserver.Database))
+	const advice = "holdfast check | grep -c 'schema --apply'"
+	for _, apply := range []string{"holdfast schema --apply --only locks", "holdfast schema --apply & holdfast schema --apply && wait $!"} {
+		sqltest.Open(t, "mysql", server.DSN(), mysqlstore.Schema(), "ALTER TABLE holdfast DROP COLUMN inbox")
+		runCase(t, env, "holdfast run a -- true && holdfast schema --apply --only fences", nil, 0)
+		runCase(t, env, advice, []string{"1"}, 0)
+		runCase(t, env, apply, nil, 0)
+		runCase(t, env, advice, []string{"0"}, 1)
+	}
+	runCase(t, env, "holdfast schema | grep -c 'ADD COLUMN inbox'", []string{"1"}, 0)
+}
 
 func TestCommandGuidesThePostgresSetup(t *testing.T) {
 	url := startPostgres(t).address

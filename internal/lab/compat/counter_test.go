@@ -66,16 +66,17 @@ func TestNoConfirmedIncrementIsLost(t *testing.T) {
 	} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
-			countUnderFaults(t, start(t))
+			countUnderFaults(t, start(t), current)
 		})
 	}
 }
 
-func countUnderFaults(t *testing.T, s store) {
+// countUnderFaults runs replicas of the versions in turn.
+func countUnderFaults(t *testing.T, s store, versions ...version) {
 	const between = 10 // increments between two faults
 	c := &counter{pair: newPair(t), killed: map[*replica]bool{}}
-	for range 4 {
-		c.startReplica(s, current).start(increment)
+	for i := range 4 {
+		c.startReplica(s, versions[i%len(versions)]).start(increment)
 	}
 	for _, duringWrite := range []bool{false, true} {
 		holder := c.advance(between)
@@ -84,7 +85,7 @@ func countUnderFaults(t *testing.T, s store) {
 		}
 		c.calls[holder.ID].kill()
 		c.killed[c.calls[holder.ID]] = true
-		c.startReplica(s, current).start(increment)
+		c.startReplica(s, version(c.calls[holder.ID].label)).start(increment)
 
 		// The frozen holder sends its stale value after the others have moved on: first while one of
 		// them is about to write, then right after such a write.

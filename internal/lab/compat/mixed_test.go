@@ -106,27 +106,37 @@ func TestPostgresIsSharedWithReleases(t *testing.T) {
 func TestPostgresMigrationPreservesWhatIsInUse(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old version) {
 		p := startPair(t, startPostgres(t, old), old, current)
-		job := protocol.Request{Op: protocol.OncePer, Name: []string{"job"}, Period: time.Hour}
-		cached := protocol.Request{Op: protocol.Remember, Name: []string{"cached"}, Period: time.Hour, Value: value}
-		p.leave(p.a.enter(job))
-		p.leave(p.a.enter(cached))
 		earlier := p.a.enter(do)
 		p.leave(earlier)
-		holder := p.a.enter(do)
-		assert.False(t, p.a.call(write(holder)).Stale)
-		waiter := p.b.start(do)
-		p.a.awaitQueued(p.b)
-
-		p.b.call(migrate)
-		p.b.call(migrate) // Every deployment may apply the schema again.
-
+		later := p.a.enter(do)
+		assert.False(t, p.a.call(write(later)).Stale)
+		p.leave(later)
+		migrateInUse(t, p)
 		for _, r := range []*replica{p.a, p.b} {
-			assert.Equal(t, []string{p.a.label}, r.call(inspect).Holders, r.label)
-			assert.False(t, r.call(job).Entered, "%s ran the job again", r.label)
-			assert.Equal(t, value, r.call(cached).Value, r.label)
 			assert.True(t, r.call(write(earlier)).Stale, "%s accepted a stale token", r.label)
 		}
-		p.leave(holder)
-		assert.Greater(t, p.next(waiter).Token, holder.Token)
 	})
+}
+
+// migrateInUse has b migrate the tables, while they have a holder, a waiter, a cool-down and a cached result.
+func migrateInUse(t *testing.T, p *pair) {
+	t.Helper()
+	job := protocol.Request{Op: protocol.OncePer, Name: []string{"job"}, Period: time.Hour}
+	cached := protocol.Request{Op: protocol.Remember, Name: []string{"cached"}, Period: time.Hour, Value: value}
+	p.leave(p.a.enter(job))
+	p.leave(p.a.enter(cached))
+	holder := p.a.enter(do)
+	waiter := p.b.start(do)
+	p.a.awaitQueued(p.b)
+
+	p.b.call(migrate)
+	p.b.call(migrate) // Every deployment may apply the schema again.
+
+	for _, r := range []*replica{p.a, p.b} {
+		assert.Equal(t, []string{p.a.label}, r.call(inspect).Holders, r.label)
+		assert.False(t, r.call(job).Entered, "%s ran the job again", r.label)
+		assert.Equal(t, value, r.call(cached).Value, r.label)
+	}
+	p.leave(holder)
+	assert.Greater(t, p.next(waiter).Token, holder.Token)
 }

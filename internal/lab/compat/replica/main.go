@@ -1,7 +1,7 @@
 // Replica is a process that takes locks as a test tells it to, see package protocol. It exits
 // when its standard input is closed.
 //
-//	replica redis|redlock|postgres|etcd ADDRESS LABEL
+//	replica redis|redlock|postgres|etcd|mysql ADDRESS LABEL
 package main
 
 import (
@@ -25,7 +25,7 @@ const ttl = time.Minute
 
 func main() {
 	if len(os.Args) != 4 {
-		log.Fatal("usage: replica redis|redlock|postgres|etcd ADDRESS LABEL")
+		log.Fatal("usage: replica redis|redlock|postgres|etcd|mysql ADDRESS LABEL")
 	}
 	r, err := open(os.Args[1], os.Args[2], os.Args[3])
 	if err != nil {

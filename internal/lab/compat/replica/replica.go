@@ -32,8 +32,13 @@ type replica struct {
 	locks *guard.Guard
 	store guard.Store
 	rdb   *redis.Client // only on Redis
-	db    *sql.DB       // only on PostgreSQL
+	db    *sql.DB       // only on PostgreSQL and MySQL
+
+	schema string // only on MySQL
 }
+
+// newerStores has the stores that some releases lack. Files with a build constraint add them.
+var newerStores = map[string]func(r *replica, address string) error{}
 
 func open(kind, address, label string) (r *replica, err error) {
 	r = new(replica)
@@ -54,6 +59,9 @@ func open(kind, address, label string) (r *replica, err error) {
 		}
 	default:
 		err = fmt.Errorf("unknown store %q", kind)
+		if open, ok := newerStores[kind]; ok {
+			err = open(r, address)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -142,6 +150,10 @@ func (r *replica) advance(ctx context.Context, name string, floor fence.Token) e
 }
 
 func (r *replica) migrate(ctx context.Context) error {
+	if r.schema != "" {
+		_, err := r.db.ExecContext(ctx, r.schema)
+		return err
+	}
 	fences, err := sqlfence.New(sqlfence.Postgres, fenceTable)
 	if err != nil {
 		return err

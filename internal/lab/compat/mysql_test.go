@@ -1,0 +1,46 @@
+//go:build unix
+
+package compat_test
+
+import (
+	"slices"
+	"testing"
+
+	_ "github.com/go-sql-driver/mysql"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
+	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
+)
+
+// firstMySQL is the release whose table has no inbox.
+const firstMySQL version = "721cc7e"
+
+func TestMySQLIsSharedWithItsFirstRelease(t *testing.T) {
+	scenarios := slices.Concat(everyStore, []scenario{{"semaphore", semaphore}, {"shared lock", sharedLock}})
+	current.replicaBinary(t) // Parallel tests must not build them.
+	firstMySQL.replicaBinary(t)
+	for _, flavor := range []mysqlserver.Flavor{mysqlserver.MariaDB, mysqlserver.MySQL} {
+		t.Run(string(flavor), func(t *testing.T) {
+			t.Parallel()
+			s := store{"mysql", mysqlserver.Use(t, flavor, mysqlserver.NoSync).DSN()}
+			for _, step := range []struct {
+				name    string
+				schemas []version
+			}{{"old schema", []version{firstMySQL}}, {"migrated schema", []version{firstMySQL, current, firstMySQL}}} {
+				t.Run(step.name, func(t *testing.T) {
+					for _, v := range step.schemas {
+						newPair(t).startReplica(s, v).call(migrate)
+					}
+					mix(t, s, firstMySQL, scenarios)
+					t.Run("freezes and kills", func(t *testing.T) { countUnderFaults(t, s, firstMySQL, current) })
+				})
+			}
+			t.Run("the migration preserves what is in use", func(t *testing.T) {
+				sqltest.Open(t, "mysql", s.address, "DROP TABLE holdfast")
+				p := startPair(t, s, firstMySQL, current)
+				p.a.call(migrate)
+				migrateInUse(t, p)
+			})
+		})
+	}
+}
