@@ -126,6 +126,7 @@ func smoke(t *testing.T, names []string) []work.Result {
 		{Name: "w8", Do: work.W8, Load: load(work.Shape{Goroutines: 2, One: true})},
 		{Name: "w9", Do: work.W9, Load: load(work.Shape{Use: "two processes in turn", RTT: time.Millisecond}, work.Shape{Goroutines: 2, One: true})},
 		{Name: "w10", Do: work.W10, Load: load(work.Shape{Goroutines: 2, One: true})},
+		{Name: "w11", Do: work.W11, Load: load(work.Shape{Processes: 2, Goroutines: 1, EachOnce: true})},
 	}, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -227,7 +227,11 @@ func w10Bars() []bar {
 		ours := series{"w10", shape, "holdfast-mysql", "pairs/s"}
 		return atLeast("W10 pairs/s of "+shape+", × mysql-row", ours, least).than(by(ours, "mysql-row"))
 	}
-	return []bar{target(g1, 0.6), target(g64one, 20)}
+	statements := func(shape string, most float64) bar {
+		return atMost("W11 statements for each grant, "+shape, series{"w11", shape, "holdfast-mysql", "statements/acq"}, most)
+	}
+	// The count of one process includes its logins and the creation of the row.
+	return []bar{target(g1, 0.6), target(g64one, 20), statements("1 process of 1 goroutine", 3.1), statements("16 processes of 1 goroutine", 40)}
 }
 
 // Bars returns a line for each bar of the workloads that were run: PASS or FAIL,

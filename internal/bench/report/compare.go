@@ -24,6 +24,7 @@ var compared = []table{
 	{workload: "w4", columns: []string{"acquisitions/s", "crossings/s", "hand-over p50 µs", "commands/acq"}},
 	{workload: "w5", columns: []string{"client CPU %", "server CPU %", "heap B/lease", "acquired in s"}},
 	{workload: "w9", columns: []string{"µs/lock", "commands/lock"}},
+	{workload: "w11", columns: []string{"acquisitions/s", "statements/acq"}},
 }
 
 // losses are the numbers of W5 that Compare shows for the worst repetition.

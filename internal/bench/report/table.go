@@ -41,6 +41,9 @@ var tables = []table{
 	{"w8", "W8: locks in etcd", "etcd-mutex", []string{"pairs/s", "p50 µs", "p99 µs", "max µs"}},
 	{"w9", "W9: names as programs use them", "floor", []string{"µs/lock", "commands/lock", "p99 µs", "max µs"}},
 	{"w10", "W10: locks in MySQL", "mysql-row", []string{"pairs/s", "p50 µs", "p99 µs", "max µs"}},
+	{"w11", "W11: one lock in MySQL, many processes", "mysql-row", []string{
+		"crossings/s", "acquisitions/s", "statements/acq", "hand-over p50 µs", "wait p99 ms", "Jain of processes", "two holders", "errors",
+	}},
 }
 
 func (p *Page) table(t table) string {

@@ -13,7 +13,7 @@ type Workload struct {
 }
 
 // OnRedis reports whether the workload with this name measures locks in Redis.
-func OnRedis(workload string) bool { return !slices.Contains([]string{"w7", "w8", "w10"}, workload) }
+func OnRedis(workload string) bool { return !slices.Contains([]string{"w7", "w8", "w10", "w11"}, workload) }
 
 const ms = time.Millisecond
 
@@ -28,6 +28,12 @@ var elsewhere = []Shape{{Goroutines: 1}, {Goroutines: 64}, {Goroutines: 64, One:
 var inMySQL = []Shape{
 	{Goroutines: 1, Reps: 15}, {Goroutines: 64}, {Goroutines: 64, One: true}, {Goroutines: 640},
 	{Goroutines: 640, One: true, Only: []string{"holdfast-mysql"}}, // So many pollers of mysql-row may not finish in time.
+}
+
+// One process shows the statements of a free lock, and 160 are more than the queue takes.
+var mysqlProcesses = []Shape{
+	{Processes: 1, Goroutines: 1, Dur: time.Second}, {Processes: 16, Goroutines: 1},
+	{Processes: 160, Goroutines: 1, Reps: 1, Only: []string{"holdfast-mysql"}},
 }
 
 var uses = []Shape{
@@ -79,6 +85,7 @@ func Full() []Workload {
 		{"w8", W8, Load{Reps: 9, Dur: 400 * ms, Shapes: elsewhere}},
 		{"w9", W9, Load{Reps: 15, Dur: 100 * ms, Shapes: uses}},
 		{"w10", W10, Load{Reps: 9, Dur: 400 * ms, Shapes: inMySQL}},
+		{"w11", W11, Load{Reps: 5, Dur: 3 * time.Second, Shapes: mysqlProcesses}},
 	}
 }
 
@@ -111,6 +118,7 @@ func Quick() []Workload {
 			{Use: again}, {Use: fresh}, {Use: inTurn}, {Use: takeOver}, {Use: fresh, RTT: 2 * ms}, {Use: takeOver, RTT: 2 * ms}, far64, far1000,
 		}}},
 		{"w10", W10, Load{Reps: 3, Dur: 200 * ms, Shapes: inMySQL}},
+		{"w11", W11, Load{Reps: 1, Dur: 3 * time.Second, Shapes: mysqlProcesses}},
 	}
 }
 
@@ -129,5 +137,6 @@ func Turns() []Workload {
 		{"w9", W9, Load{Reps: 20, Dur: 50 * ms, Shapes: []Shape{
 			{Use: again}, {Use: inTurn}, {Use: takeOver}, {Use: fresh, RTT: 2 * ms}, far64, far1000,
 		}}},
+		{"w11", W11, Load{Reps: 7, Dur: 2 * time.Second, Shapes: mysqlProcesses[:2]}},
 	}
 }

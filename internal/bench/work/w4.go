@@ -25,6 +25,21 @@ func W4(r *Run, l Load) error {
 func (r *Run) w4(c contest.Contestant, shape Shape, dur time.Duration) (Metrics, error) {
 	srv := r.Servers[:1]
 	srv[0].Flush()
+	var before, used *server.Counters
+	m, err := r.inProcesses(c, shape, dur, func() { before = server.Read(srv) }, func() { used = server.Read(srv).Since(before) })
+	if err != nil {
+		return nil, err
+	}
+	time.Sleep(settle)
+	n := m["acquisitions/s"] * dur.Seconds()
+	m["commands/acq"] = used.Sum(c.Sends) / n
+	m["server CPU %"] = used.CPU.Seconds() / dur.Seconds() * 100
+	m["orphans"] = float64(srv[0].Left("w4-"))
+	return m, nil
+}
+
+// inProcesses lets child processes contend for one lock, between the calls of before and after.
+func (r *Run) inProcesses(c contest.Contestant, shape Shape, dur time.Duration, before, after func()) (Metrics, error) {
 	children := make([]*child, shape.Processes)
 	errs := make([]error, shape.Processes)
 	var wg sync.WaitGroup
@@ -40,12 +55,12 @@ func (r *Run) w4(c contest.Contestant, shape Shape, dur time.Duration) (Metrics,
 		}
 		return nil, err
 	}
-	before := server.Read(srv)
+	before()
 	for _, ch := range children {
 		ch.begin()
 	}
 	time.Sleep(dur)
-	used := server.Read(srv).Since(before)
+	after()
 	reports := make([]report, len(children))
 	for i, ch := range children {
 		reports[i], errs[i] = ch.result(dur + readyWithin)
@@ -53,13 +68,7 @@ func (r *Run) w4(c contest.Contestant, shape Shape, dur time.Duration) (Metrics,
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	time.Sleep(settle)
-	m := handOvers(reports, dur)
-	n := m["acquisitions/s"] * dur.Seconds()
-	m["commands/acq"] = used.Sum(c.Sends) / n
-	m["server CPU %"] = used.CPU.Seconds() / dur.Seconds() * 100
-	m["orphans"] = float64(srv[0].Left("w4-"))
-	return m, nil
+	return handOvers(reports, dur), nil
 }
 
 // contend is the child's part.
