@@ -43,20 +43,26 @@ func (op *operation) toPost() (c call, ok bool) {
 	return c, c.Verb == verbRelease || op.result.err == nil && (op.lost || !op.isTry())
 }
 
-// shown takes the result from row, if the call was posted and row shows its effect.
-func (op *operation) shown(row Row) (ok bool) {
-	if op.seq > 0 {
-		op.result, ok = op.outcome(row.Record, op.posted, row.Now)
+// shown reports whether the call was posted and has been applied to row, and then sets the result.
+func (op *operation) shown(row Row, in inbox, process string) (ok bool) {
+	receipt := in.receipts[process].Seq
+	if op.seq == 0 || op.seq > receipt {
+		return false
 	}
-	return ok
+	if reason := in.receipts[callKey(process, op.seq, &op.call)].Lost; reason != "" {
+		op.result = result{err: &guard.LostError{Name: row.Name, Token: op.Token, Reason: reason}}
+		return true
+	}
+	op.result, ok = op.outcome(row.Record, op.posted, row.Now)
+	return ok || op.Verb == verbRelease && op.seq == receipt // No later receipt has voided it.
 }
 
-// outrun refuses a Try if the name is free again, but another has held it since the call began.
-func (op *operation) outrun(row Row) bool {
+// outrun refuses a Try that has no time for another race, if another has held the name since it began.
+func (op *operation) outrun(row Row, trip time.Duration) bool {
 	if !op.lost {
 		op.grants = row.Highest + row.LastID
 	}
-	if !op.isTry() || row.Highest+row.LastID <= op.grants || len(row.Occupants()) > 0 {
+	if !op.isTry() || op.seq > 0 || row.Highest+row.LastID <= op.grants || len(row.Occupants()) > 0 || time.Since(op.since)+4*trip < time.Second {
 		return false
 	}
 	held := &guard.HeldError{State: row.Blocker(row.Now)}

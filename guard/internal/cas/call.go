@@ -78,23 +78,17 @@ func (c *call) apply(r *record.Record, now time.Time) (res result) {
 // outcome reports whether r shows the effect of the call, which was posted at that time by the store's
 // clock. It confirms a lease or a value only if r has it, so safety does not depend on the inbox.
 func (c *call) outcome(r *record.Record, posted, now time.Time) (res result, shown bool) {
-	h, lost := r.Owned(guard.Lease{Request: guard.Request{Owner: c.Owner}, Token: c.Token}, now)
-	_, retired := r.Retired[c.Owner]
-	switch ends := posted.Add(c.TTL); {
+	switch h, ends := r.Holder(c.Owner), posted.Add(c.TTL); {
 	case c.Verb == verbBreak:
 		return res, (&record.Record{Holders: slices.Clone(r.Holders), CoolDown: r.CoolDown}).Break(c.Token, now) != nil
 	case c.Verb == verbSave:
 		return result{version: c.Version}, r.Load(now).Version == c.Version
+	case c.Verb == verbRelease:
+		ended := h == nil && r.Position(c.Owner) < 0 && !r.Retired[c.Owner].Forced
+		return res, ended && (!now.Before(ends) || r.CoolDown != nil && r.CoolDown.Owner == c.Owner)
 	case h != nil:
 		res.lease = guard.Lease{Token: h.Token, Waiters: len(r.Queue) > 0, Clock: guard.Clock{Time: h.Since, Mark: h.Previous}}
-		return res, c.Verb != verbRelease && !h.Until.Before(ends) && (c.Verb == verbAcquire || h.Token >= c.Token)
-	case c.Verb != verbRelease:
-		return res, false
-	case c.Token == 0:
-		return res, r.Position(c.Owner) < 0
-	case retired: // A release that is in time does not retire its owner.
-		return result{err: lost}, true
-	default:
-		return res, !now.Before(ends) || r.CoolDown != nil && r.CoolDown.Owner == c.Owner
+		return res, !h.Until.Before(ends) && (c.Verb == verbAcquire || h.Token >= c.Token)
 	}
+	return res, false
 }

@@ -61,8 +61,9 @@ const inbox1 = `{"from":"P","seq":1,"until":"2000-01-01T00:00:10Z"}
 {"from":"P","seq":3,"until":"2000-01-01T00:00:01Z","calls":[{"verb":"acquire","owner":"h","label":"l","trace":"t","ttl":1000000000,"token":946684800001000}]}
 {"from":"P","seq":4,"until":"2000-01-01T00:00:01Z","calls":[{"verb":"renew","owner":"h","ttl":60000000000,"token":946684800002000}]}
 {"from":"P","seq":5,"until":"2000-01-01T00:00:01Z","calls":[{"verb":"save","ttl":60000000000,"value":"Iv8i","version":{"Token":5,"Count":2},"grace":true}]}
-{"from":"Q","seq":3,"until":"2000-01-01T00:00:00Z","calls":[{"verb":"release","owner":"h","ttl":180000000000,"token":946684800002000}]}
+{"from":"Q","seq":3,"read":"1999-12-31T23:59:00Z","until":"2000-01-01T00:00:00Z","calls":[{"verb":"release","owner":"h","ttl":240000000000,"token":946684800002000}]}
 {"from":"Q","seq":4,"until":"2000-01-01T00:00:01Z","calls":[{"verb":"acquire","owner":"w","permits":2,"queue":true,"slack":10000000,"refused":240000000000,"ttl":1000000000}]}
+{"from":"Q","seq":5,"until":"2000-01-01T00:00:01Z","calls":[{"verb":"renew","owner":"b","ttl":1000000000,"token":7}]}
 `
 
 func TestInboxFormat1IsApplied(t *testing.T) {
@@ -78,8 +79,11 @@ func TestInboxFormat1IsApplied(t *testing.T) {
 			"saved":{"value":"Iv8i","token":5,"count":2,"until":"2000-01-01T00:01:00Z","version_until":"`+
 			time.Now().Add(time.Minute+guard.VersionTTL).UTC().Format(time.RFC3339)+`"}}`, string(s.rows["x"].data))
 		receipts := strings.Fields(string(s.rows["x"].inbox))
-		assert.Len(t, receipts, 3)
-		assert.Subset(t, receipts, []string{`{"from":"P","seq":5,"until":"2000-01-01T00:00:10Z"}`, `{"from":"Q","seq":4,"until":"2000-01-01T00:00:10Z"}`})
+		assert.Len(t, receipts, 4)
+		assert.Subset(t, receipts, []string{
+			`{"from":"P","seq":5,"until":"2000-01-01T00:00:10Z"}`, `{"from":"Q","seq":5,"until":"2000-01-01T00:00:10Z"}`,
+			`{"from":"Q/5/renew/b/7","seq":0,"until":"2000-01-01T00:00:10Z","lost":"forced"}`,
+		})
 
 		time.Sleep(10 * time.Second)
 		require.NoError(t, s.client(t, 0).Release(t.Context(), guard.Lease{Request: request("x")}))

@@ -3,8 +3,11 @@ package cas
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"time"
 
+	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
@@ -17,12 +20,14 @@ const maxNoteLife = storekit.CallLimit
 type note struct {
 	From  string    `json:"from"`
 	Seq   int64     `json:"seq"`
+	Read  time.Time `json:"read,omitzero"` // the store's time at the read before the lost write
 	Until time.Time `json:"until"`
 	Calls []call    `json:"calls,omitempty"`
+	Lost  string    `json:"lost,omitzero"` // It is set in the receipt for one call that found its lease over.
 }
 
 type inbox struct {
-	receipts map[string]note // by process
+	receipts map[string]note // by process, or by the key of a call
 	notes    []note
 }
 
@@ -44,12 +49,23 @@ func decodeInbox(row Row) inbox {
 func (in inbox) apply(row Row) {
 	for _, n := range in.notes {
 		for _, c := range n.Calls {
-			if n.Seq > in.receipts[n.From].Seq && (row.Now.Before(n.Until) || c.Verb == verbRelease) {
-				c.apply(row.Record, row.Now)
+			if n.Seq <= in.receipts[n.From].Seq || c.Verb != verbRelease && !row.Now.Before(n.Until) {
+				continue
+			}
+			if c.Verb == verbRelease { // Its cool-down has begun with the read.
+				c.TTL = max(c.TTL-max(row.Now.Sub(n.Read), 0), 0)
+			}
+			if lost, ok := errors.AsType[*guard.LostError](c.apply(row.Record, row.Now).err); ok {
+				key := callKey(n.From, n.Seq, &c)
+				in.receipts[key] = note{From: key, Until: row.Now.Add(maxNoteLife), Lost: lost.Reason}
 			}
 		}
 		in.acknowledge(n.From, n.Seq, row.Now)
 	}
+}
+
+func callKey(from string, seq int64, c *call) string {
+	return fmt.Sprintf("%s/%d/%s/%s/%d", from, seq, c.Verb, c.Owner, c.Token)
 }
 
 func (in inbox) acknowledge(from string, seq int64, now time.Time) {

@@ -76,7 +76,7 @@ func (s *Store) Acquire(ctx context.Context, q guard.Request) (guard.Lease, erro
 	sent, reports := time.Now(), s.waiters.reports.Load()
 	op := &operation{call: call{
 		Verb: verbAcquire, Owner: q.Owner, Label: q.Label, Trace: q.Trace, Permits: q.Places,
-		Queue: q.Queue && s.poster != nil, Slack: s.slack(), TTL: q.TTL, Token: q.Floor,
+		Queue: q.Queue && s.poster != nil, TTL: q.TTL, Token: q.Floor,
 	}}
 	res := s.do(ctx, q.Name, op)
 	if held := res.held; held != nil && q.Queue && held.Value == "" && (res.position >= 0 || s.poster == nil) {

@@ -48,7 +48,7 @@ func (u *update) attempt() (err error) {
 	unsettled := func(op *operation) bool { return op.seq > settled }
 	u.answer(func(op *operation) bool {
 		op.read.Store(true) // A caller who withdraws either sees this, or is dropped before any write.
-		return !unsettled(op) && (op.shown(row) || op.outrun(row))
+		return op.shown(row, in, s.id) || op.outrun(row, time.Since(began))
 	})
 	if len(u.ops) == 0 {
 		return nil
@@ -65,12 +65,16 @@ func (u *update) attempt() (err error) {
 		return nil
 	case mustWrite || !bytes.Equal(before, data):
 		written, err := u.write(row, data, post)
-		s.attempt.Store(int64(min(time.Since(began), maxAttempt)))
-		if err != nil || row.Version == "" { // If the row exists now, the next attempt applies the calls.
+		if err != nil {
 			return err
 		}
-		if !written { // A refusal is true of the row that was read, and a Guard takes a wait without one for an outage.
-			u.answer(func(op *operation) bool { op.lost = true; return op.result.err != nil && !unsettled(op) })
+		if s.attempt.Store(int64(min(time.Since(began), maxAttempt))); row.Version == "" {
+			return nil // The row exists now, and the next attempt applies the calls.
+		}
+		if !written {
+			// A Guard takes a wait without a refusal for an outage. One stands unless an unposted call may have caused it.
+			stands := !slices.ContainsFunc(u.ops, func(op *operation) bool { return op.result.err == nil && op.seq == 0 })
+			u.answer(func(op *operation) bool { op.lost = true; return stands && op.result.err != nil && !unsettled(op) })
 			return nil
 		}
 	}
@@ -83,11 +87,15 @@ func (u *update) apply(row Row, in inbox, seq int64, readTook time.Duration) (p 
 	s := u.store
 	in.apply(row)
 	// Its life covers a write and the next read with room to spare, yet a dead process's note soon expires.
-	mine := note{From: s.id, Seq: seq, Until: row.Now.Add(min(time.Second+4*(readTook+time.Duration(s.attempt.Load())), maxNoteLife))}
+	life := min(time.Second+4*(readTook+time.Duration(s.attempt.Load())), maxNoteLife)
+	mine := note{From: s.id, Seq: seq, Read: row.Now, Until: row.Now.Add(life)}
 	for _, op := range u.ops {
 		p.Renews, p.Waited = p.Renews || op.Verb == verbRenew, max(p.Waited, time.Since(op.since))
-		if op.seq <= in.receipts[s.id].Seq && op.shown(row) {
+		if op.shown(row, in, s.id) {
 			continue
+		}
+		if op.Queue { // A new process knows its round trip only after a read.
+			op.Slack = s.slack()
 		}
 		op.result = op.apply(row.Record, row.Now)
 		if c, ok := op.toPost(); ok && row.Inbox != nil && seq > 0 {

@@ -47,6 +47,9 @@ func (r *Record) Acquire(q guard.Request, sent, now time.Time, limits Limits) (g
 		if q.Queue {
 			r.enqueue(p, held, now, limits)
 		}
+		if limits.Refused > 0 { // The name may have become free since, and the caller may be dead.
+			r.callFirst(now)
+		}
 		return guard.Lease{}, held
 	default:
 		h = r.grant(p, q, now)

@@ -1,0 +1,45 @@
+package cas_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+)
+
+// loseAWrite lets a write for another name go unanswered until it times out.
+func (p process) loseAWrite(f fleet) {
+	p.spoil(requestLost)
+	_, _ = guard.Try(f.Context(), p.Name("other"), nothing)
+	time.Sleep(9500 * time.Millisecond)
+}
+
+func TestALostReleaseIsRepeatedAfterAnEarlierWriteHasTimedOut(t *testing.T) {
+	onBoth(t, func(f fleet) {
+		p := f.start(2*time.Millisecond, guard.TTL(time.Hour))
+		l, err := guard.Acquire(f.Context(), p.Name("x"))
+		require.NoError(f, err)
+		p.loseAWrite(f)
+		p.spoil(requestLost)
+		assert.NoError(f, l.Release())
+		assert.NoError(f, p.Close(f.Context()))
+		require.NoError(f, p.store.Close())
+		assert.Empty(f, f.start(0).holders(f, "x"))
+	})
+}
+
+func TestALostRenewalIsRepeatedAfterAnEarlierWriteHasTimedOut(t *testing.T) {
+	onBoth(t, func(f fleet) {
+		p := f.start(2*time.Millisecond, guard.TTL(6*time.Second))
+		l, err := guard.Acquire(f.Context(), p.Name("x"))
+		require.NoError(f, err)
+		time.Sleep(500 * time.Millisecond)
+		p.loseAWrite(f)
+		p.spoil(requestLost)
+		time.Sleep(10 * time.Second)
+		assert.NoError(f, l.Release())
+	})
+}
