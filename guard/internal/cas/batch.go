@@ -117,8 +117,7 @@ func (s *Store) startWorker(name string, b *batch) time.Duration {
 	if left := patience - time.Since(b.began); left > 0 {
 		return left
 	}
-	b.workers++
-	b.began = time.Now()
+	b.workers, b.began = b.workers+1, time.Now()
 	go s.work(name, b)
 	return storekit.CallLimit
 }
@@ -139,7 +138,8 @@ func (s *Store) gather(u *update, b *batch) bool {
 	defer s.mu.Unlock()
 	u.ops, b.waiting = append(u.ops, b.waiting...), nil
 	if u.answer(func(*operation) bool { return false }); len(u.ops) > 0 {
-		b.began = time.Now()
+		b.began, u.last = time.Now(), s.written[u.name]
+		delete(s.written, u.name)
 		return true
 	}
 	if b.workers--; b.workers == 0 {

@@ -371,3 +371,21 @@ func TestAPostedCallOfAFormerHolderIsNotConfirmed(t *testing.T) {
 		})
 	}
 }
+
+// The note gets a receipt like any other, but the lease is not extended.
+func TestAnExpiredNoteConfirmsNoRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer()
+		other := s.client(t, 0)
+		race, store := newRacer(t, s)
+		l := acquire(t, other, request("x"))
+		l.TTL = time.Hour
+		race.losesTo(func() { giveUp(t, other) })
+		race.afterwards.Store(new(func() { time.Sleep(2 * time.Second); giveUp(t, other) }))
+		l, err := store.Renew(t.Context(), l)
+		require.NoError(t, err)
+		holders, _, err := other.Inspect(t.Context(), "x")
+		require.NoError(t, err)
+		assert.GreaterOrEqual(t, holders[0].RetryIn, time.Until(l.Until))
+	})
+}

@@ -130,8 +130,7 @@ func (s *Store) Break(ctx context.Context, name string, token fence.Token) error
 
 // Save implements [guard.Saver].
 func (s *Store) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.Version, error) {
-	res := s.do(ctx, l.Name, &operation{call: call{
-		Verb: verbSave, Owner: l.Owner, Token: l.Token, Grace: l.Grace, TTL: v.Keep, Value: record.Blob(v.Value), Version: v.Version,
-	}})
+	c := call{Verb: verbSave, Owner: l.Owner, Token: l.Token, Grace: l.Grace, TTL: v.Keep, Value: record.Blob(v.Value), Version: v.Version}
+	res := s.do(ctx, l.Name, &operation{call: c})
 	return res.version, res.err
 }

@@ -25,22 +25,14 @@ type sweeper struct {
 	running chan struct{}             // It has one element for each sweep.
 }
 
-// sweepSometimes begins with the first creation, since a short-lived process makes no other.
-func (s *Store) sweepSometimes() {
-	if s.sweeper.created.Add(1)%sweepEvery == 1 {
-		s.startSweep()
-	}
-}
-
-// sweepForRoom does not make its caller wait, because a server may count the freed room only later.
-func (s *Store) sweepForRoom() {
+// sweepAfter follows an attempt to create a row. The first creation starts a sweep, since a short-lived process
+// makes no other. So does a lack of room. The caller does not wait, because a server may count freed room only later.
+func (s *Store) sweepAfter(created bool, err error) {
 	last := s.sweeper.full.Load()
-	if (last == nil || time.Since(*last) >= fullPause) && s.sweeper.full.CompareAndSwap(last, new(time.Now())) {
-		s.startSweep()
+	full := errors.Is(err, ErrFull) && (last == nil || time.Since(*last) >= fullPause) && s.sweeper.full.CompareAndSwap(last, new(time.Now()))
+	if due := full || created && s.sweeper.created.Add(1)%sweepEvery == 1; !due {
+		return
 	}
-}
-
-func (s *Store) startSweep() {
 	select {
 	case s.sweeper.running <- struct{}{}:
 		go func() {

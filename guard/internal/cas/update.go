@@ -3,7 +3,6 @@ package cas
 import (
 	"bytes"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -17,6 +16,7 @@ type update struct {
 	store *Store
 	name  string
 	ops   []*operation
+	last  Row // It has a record if this process has written one from which a release can start.
 }
 
 // answer sends the results of the operations for which done is true. It removes those, and the withdrawn ones.
@@ -34,10 +34,9 @@ func (u *update) answer(done func(*operation) bool) {
 func (u *update) attempt() (err error) {
 	// The number is drawn before withdrawn operations are dropped, so their abandonment gets a higher one.
 	s, began, seq := u.store, time.Now(), u.store.seq.Add(1)
-	// A release may start from the row that this process wrote last. Then only a successful write is an answer.
-	row, unread := s.takeWritten(u.name)
-	if unread = unread && len(u.ops) == 1 && u.ops[0].timeless && u.ops[0].seq == 0; unread {
-		seq = 0 // The row's time is too old for a note or a receipt.
+	row, unread := u.last, u.last.Record != nil && len(u.ops) == 1 && u.ops[0].timeless && u.ops[0].seq == 0
+	if unread { // The row may be out of date, so only a successful write is an answer.
+		seq = 0 // Its time is too old for a note or a receipt.
 	} else if row, err = s.read(s.life, u.name); err != nil {
 		return err
 	}
@@ -134,13 +133,9 @@ func (u *update) write(row Row, data []byte, p Post) (written bool, err error) {
 		}
 		return err
 	})
-	switch written = err == nil && row.Version != ""; {
-	case errors.Is(err, ErrFull):
-		s.sweepForRoom()
-	case written && creates:
-		s.sweepSometimes()
-	case written:
-		row.Inbox = p.Receipts
+	if written = err == nil && row.Version != ""; creates {
+		s.sweepAfter(written, err)
+	} else if row.Inbox = p.Receipts; written {
 		s.noteWritten(row, len(data))
 	}
 	return written, err
@@ -157,12 +152,4 @@ func (s *Store) noteWritten(row Row, size int) {
 		clear(s.written)
 	}
 	s.written[row.Name] = row
-}
-
-func (s *Store) takeWritten(name string) (Row, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	row, ok := s.written[name]
-	delete(s.written, name)
-	return row, ok
 }

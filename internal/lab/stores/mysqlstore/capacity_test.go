@@ -17,11 +17,13 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
 )
 
-// BenchmarkNamesOfOneProcess takes new names until one is refused, and holds them for two more TTLs.
+// BenchmarkNamesOfOneProcess asks for the number of names that the manual promises, and for ten times that.
+// It stops at a refusal or after three TTLs, and holds the names for two more.
 func BenchmarkNamesOfOneProcess(b *testing.B) {
-	const ttl = 10 * time.Second
-	for _, trip := range []time.Duration{2 * time.Millisecond, 20 * time.Millisecond} {
-		b.Run(trip.String(), func(b *testing.B) {
+	const ttl, trip = 10 * time.Second, 20 * time.Millisecond
+	const promised = int64(2 * ttl / trip)
+	for _, want := range []int64{promised, 10 * promised} {
+		b.Run(fmt.Sprint(want), func(b *testing.B) {
 			server := mysqlserver.Use(b, mysqlserver.MySQL)
 			sqltest.Open(b, "mysql", server.DSN(), mysqlstore.Schema())
 			slow := link.Start(b, server.Addr())
@@ -33,8 +35,8 @@ func BenchmarkNamesOfOneProcess(b *testing.B) {
 			var takers sync.WaitGroup
 			for range 8 {
 				takers.Go(func() {
-					for {
-						l, err := guard.Acquire(b.Context(), g.Name(fmt.Sprint(names.Add(1))))
+					for n, began := names.Add(1), time.Now(); n <= want && time.Since(began) < 3*ttl; n = names.Add(1) {
+						l, err := guard.Acquire(b.Context(), g.Name(fmt.Sprint(n)))
 						if err != nil {
 							return
 						}
@@ -49,10 +51,11 @@ func BenchmarkNamesOfOneProcess(b *testing.B) {
 				if held++; l.(*guard.Lock).Context().Err() != nil {
 					lost++
 				}
+				defer func() { _ = l.(*guard.Lock).Release() }()
 			}
 			b.ReportMetric(held, "granted")
 			b.ReportMetric(lost, "lost")
-			_ = g.Close(b.Context())
+			slow.Delay(0, 0)
 		})
 	}
 }
