@@ -26,7 +26,10 @@ var (
 	hungUp     = regexp.MustCompile(`^(invalid|bad) connection$|^write tcp .*(broken pipe|connection reset by peer)$`)
 )
 
-var errAutocommit = errors.New("autocommit is off; add autocommit=1 to the parameters of the connection")
+var (
+	errAutocommit = errors.New("autocommit is off; add autocommit=1 to the parameters of the connection")
+	errReadOnly   = errors.New("the server is read-only, as a replica is; connect to the primary")
+)
 
 // matches also examines the errors that err wraps, since a connector may add a text of its own.
 func matches(text *regexp.Regexp, err error) bool {

@@ -42,18 +42,24 @@ func (t table) unreserved(row cas.Row) string {
 	return ` AND NOT (` + reserved + `)`
 }
 
-// reserve follows a write that took that long to lose. Writers that ignore the inbox then yield until the
-// next write. The priority of a call rises each time that its age doubles, and a renewal comes first.
+// reserve follows a write that took that long to lose, and makes writers that ignore the inbox yield until the next
+// write. The priority rises each time that the process's wait for the row doubles. Urgent renewals come first, by deadline.
 func (t table) reserve(ctx context.Context, name string, p cas.Post, took time.Duration) error {
-	priority := min(1+bits.Len64(uint64(p.Waited/(8*time.Millisecond))), urgentPriority-1)
-	if p.Renews {
-		priority = urgentPriority
+	since, losing := t.losing.Get(name)
+	if !losing {
+		since = time.Now().Add(-took)
+	}
+	waited, left, length := time.Since(since), time.Until(p.Until), min(200*time.Millisecond+4*took, 3*time.Second)
+	t.losing.Put(name, since, 2*length)
+	priority := min(1+bits.Len64(uint64(waited/(8*time.Millisecond))), urgentPriority-1)
+	if left > 0 && left < max(waited*3/2, 10*took) { // A renewal begins with two thirds of the TTL left, so this is at two fifths.
+		priority, length = urgentPriority+bits.LeadingZeros64(uint64(left)), min(length, left)
 	}
 	done, err := t.exec(ctx, fmt.Sprintf(
 		`UPDATE holdfast SET version = X'%x', reserved = %s + %d, priority = %d WHERE @@autocommit AND name = X'%x' AND (priority < %[4]d OR NOT (%[6]s))`,
-		t.newVersion(), now, min(200*time.Millisecond+4*took, 3*time.Second).Microseconds(), priority, name, reserved))
+		t.newVersion(), now, length.Microseconds(), priority, name, reserved))
 	if err == nil && !done.changed { // Another's reservation stands, and the caller will try again at once.
-		time.Sleep(time.Millisecond + rand.N(1+min(p.Waited/4, 50*time.Millisecond)))
+		time.Sleep(time.Millisecond + rand.N(1+min(waited/4, 50*time.Millisecond)))
 	}
 	return err
 }

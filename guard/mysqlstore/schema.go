@@ -35,15 +35,20 @@ const (
 
 	// While ALTER TABLE waits for a transaction, all renewals wait behind it.
 	shortWait = `SET SESSION lock_wait_timeout = 1`
+
+	// A script cannot ignore the error of a second ALTER TABLE, so migrations take turns.
+	takeTurn = `GET_LOCK('holdfast.migration', 5)`
 )
 
 // Migration returns a script with the effect of [Migrate], for tools that run SQL files on one connection.
-// It makes one attempt. To update a table it needs GET_LOCK, which some clusters forbid.
+// It makes one attempt; after an error, close that connection. To update a table it needs GET_LOCK,
+// which some clusters forbid.
 func Migration() string {
 	return Schema() + `SET @holdfast_old = NOT ` + hasInbox + `, @holdfast_wait = @@lock_wait_timeout;
-DO IF(@holdfast_old, GET_LOCK('holdfast.migration', 60), 0);
+DO IF(@holdfast_old, ` + takeTurn + `, 0);
 ` + shortWait + `;
-SET @holdfast_step = IF(` + hasInbox + `, 'DO 0', '` + addInbox + `');
+SET @holdfast_step = IF(` + hasInbox + `, 'DO 0',
+	IF(` + writable + `, '` + addInbox + `', 'DO connect_to_the_primary_since_this_server_is_read_only'));
 PREPARE holdfast_step FROM @holdfast_step;
 EXECUTE holdfast_step;
 DEALLOCATE PREPARE holdfast_step;
@@ -53,7 +58,7 @@ DO IF(@holdfast_old, RELEASE_LOCK('holdfast.migration'), 0);
 }
 
 // Migrate creates the table holdfast in the database of db, or updates one of an earlier release. It needs
-// the right CREATE, and for an update ALTER. It may run repeatedly, concurrently, and while processes hold locks.
+// the primary, and the rights CREATE, ALTER and SELECT. It may run repeatedly, concurrently, and while locks are held.
 //
 // An update has to wait for the transactions that have used the table, such as a dump. It makes three
 // attempts, each of which holds up the locks for at most a second, and then returns an error.
@@ -63,7 +68,7 @@ func Migrate(ctx context.Context, db *sql.DB) error {
 	}
 	for attempts := 1; ; attempts++ {
 		switch err := migrateOnce(ctx, db); {
-		case err == nil, matches(duplicate, err): // Another migration came first.
+		case err == nil, matches(duplicate, err): // The table is new, or another migration came first.
 			return nil
 		case !matches(blocked, err):
 			return fmt.Errorf("mysqlstore: migrate: %w", err)
@@ -83,18 +88,20 @@ func migrateOnce(ctx context.Context, db *sql.DB) error {
 		return err
 	}
 	defer conn.Close()
-	if _, err := conn.ExecContext(ctx, Schema()); err != nil {
+	var current, primary bool
+	switch err := conn.QueryRowContext(ctx, `SELECT `+hasInbox+`, `+writable+` LIMIT 1`).Scan(&current, &primary); {
+	case err != nil || current:
 		return err
+	case !primary: // An administrator could change a replica, whose replication would then stop at the same step.
+		return errReadOnly
 	}
-	var current bool
-	if err := conn.QueryRowContext(ctx, `SELECT `+hasInbox+` LIMIT 1`).Scan(&current); err != nil || current {
-		return err
-	}
-	// This closes the connection, so that its setting does not reach the other users of db.
+	// This closes the connection, so that its setting and lock do not reach the other users of db.
 	defer func() { _ = conn.Raw(func(any) error { return driver.ErrBadConn }) }()
-	if _, err := conn.ExecContext(ctx, shortWait); err != nil {
-		return err
+	_, _ = conn.ExecContext(ctx, `DO `+takeTurn) // Only scripts need it, and some clusters forbid it.
+	for _, statement := range []string{shortWait, Schema(), addInbox} {
+		if _, err := conn.ExecContext(ctx, statement); err != nil {
+			return err
+		}
 	}
-	_, err = conn.ExecContext(ctx, addInbox)
-	return err
+	return nil
 }

@@ -5,25 +5,25 @@ import (
 	"context"
 	"database/sql"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 const (
 	now      = `TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6))` // in any time zone
+	writable = `(CONCAT(@@read_only) IN ('0', 'OFF') AND NOT @@innodb_read_only)`
 	pageSize = 128
 	jobStep  = 1000 // the rows that one statement searches for job records
 
 	// selectRows yields one row even if nothing matches, for the time and the server's state.
 	// The columns show whether the table has an inbox. Each use has a LIMIT, which overrides sql_select_limit.
-	selectRows = `SELECT ` + now + `, CONCAT(@@read_only) IN ('0', 'OFF') AND NOT @@innodb_read_only, @@autocommit,
-		h.* FROM (SELECT 1) one LEFT JOIN `
+	selectRows = `SELECT ` + now + `, ` + writable + `, @@autocommit, h.* FROM (SELECT 1) one LEFT JOIN `
 )
 
 // table is the [cas.Backend]. Text goes into statements as hexadecimal literals, which mean the same
@@ -32,7 +32,8 @@ const (
 // Writes check autocommit themselves, since they may get another connection than the read did.
 type table struct {
 	*pool
-	versionPrefix string // It identifies the versions that this process writes.
+	losing        *storekit.Expiring[time.Time] // by name, since when writes lose; see reserve
+	versionPrefix string                        // It identifies the versions that this process writes.
 }
 
 func (t table) Read(ctx context.Context, name string) (row cas.Row, err error) {
@@ -90,17 +91,18 @@ func (t table) pageWhere(ctx context.Context, condition string) (page []cas.Row,
 
 func scan(rows *sql.Rows, name string) (row cas.Row, err error) {
 	var micros int64
-	var writable, autocommit bool
+	var primary, autocommit bool
 	var stored, version, data []byte
 	columns, err := rows.Columns()
 	if err != nil {
 		return row, err
 	}
 	known := map[string]*[]byte{"name": &stored, "version": &version, "record": &data, "inbox": &row.Inbox, "departed": &row.Object}
-	targets := []any{&micros, &writable, &autocommit}
+	targets := []any{&micros, &primary, &autocommit}
 	for _, column := range columns[len(targets):] {
-		targets = append(targets, cmp.Or(known[strings.ToLower(column)], new([]byte)))
-		delete(known, strings.ToLower(column))
+		column = strings.TrimPrefix(strings.ToLower(column), "h.") // The driver's columnsWithAlias adds that.
+		targets = append(targets, cmp.Or(known[column], new([]byte)))
+		delete(known, column)
 	}
 	_, unmigrated := known["inbox"]
 	delete(known, "inbox")
@@ -109,8 +111,8 @@ func scan(rows *sql.Rows, name string) (row cas.Row, err error) {
 		return row, fmt.Errorf("%w: the table holdfast lacks columns; it must be as mysqlstore.Migrate creates it", guard.ErrUnsupported)
 	case err != nil:
 		return row, err
-	case !writable: // Its rows may lag, and an administrator could still write them.
-		return row, errors.New("the server is read-only, as a replica is; connect to the primary")
+	case !primary: // Its rows may lag, and an administrator could still write them.
+		return row, errReadOnly
 	case !autocommit:
 		return row, errAutocommit
 	}

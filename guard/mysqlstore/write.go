@@ -65,6 +65,7 @@ func (t table) WriteOrPost(ctx context.Context, row cas.Row, data []byte, p cas.
 	case err != nil:
 		return "", err
 	case done.changed && (p.Note == nil || done.id == swapped):
+		t.losing.Delete(row.Name)
 		return version, nil
 	case ignoresInbox(row) || done.id == lostToLegacy:
 		return "", t.reserve(ctx, row.Name, p, time.Since(began))

@@ -56,11 +56,8 @@ type Poster interface {
 
 // Post is what a write does to an inbox.
 type Post struct {
-	Receipts, Note []byte // whole lines
-
-	// These rank the calls against writers that ignore the inbox.
-	Renews bool
-	Waited time.Duration
+	Receipts, Note []byte    // whole lines
+	Until          time.Time // when the first lease ends that the write renews; zero if it renews none
 }
 
 // Watcher is a Backend that reports changes. Otherwise waiters poll.

@@ -17,7 +17,7 @@ const overtakeAfter = 100 * time.Millisecond
 type operation struct {
 	call
 
-	timeless  bool // If the call succeeds, it does not depend on the time.
+	until     time.Time // of the lease that it renews or releases
 	since     time.Time
 	answer    chan result
 	withdrawn atomic.Bool
@@ -33,14 +33,14 @@ type operation struct {
 // isTry reports whether it asks for an exclusive lock without joining a queue.
 func (op *operation) isTry() bool { return op.Verb == verbAcquire && !op.Queue && op.Permits == 0 }
 
-// toPost returns the call that others should apply if its write loses the race. The first attempt of a Try
-// is not posted, since the winner has most likely taken the lock.
+// toPost returns the call that others should apply if its write loses the race. A first attempt is not posted
+// for a Try, since the winner has most likely taken the lock, nor with a large value, which it would send twice.
 func (op *operation) toPost() (c call, ok bool) {
 	if c = op.call; op.result.held != nil {
 		c.Refused = op.result.held.RetryIn
 		return c, op.result.position >= 0
 	}
-	return c, c.Verb == verbRelease || op.result.err == nil && (op.lost || !op.isTry())
+	return c, (c.Verb == verbRelease || op.result.err == nil) && (op.lost || !op.isTry() && len(c.Value) < 4<<10)
 }
 
 // shown reports whether the call was posted and has been applied to row, and then sets the result.

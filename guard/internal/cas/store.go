@@ -102,7 +102,7 @@ func (s *Store) slack() time.Duration {
 // Renew implements [guard.Store].
 func (s *Store) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
 	sent := time.Now()
-	res := s.do(ctx, l.Name, &operation{call: call{Verb: verbRenew, Owner: l.Owner, TTL: l.TTL, Token: l.Token}})
+	res := s.do(ctx, l.Name, &operation{until: l.Until, call: call{Verb: verbRenew, Owner: l.Owner, TTL: l.TTL, Token: l.Token}})
 	if res.err != nil {
 		return guard.Lease{}, res.err
 	}
@@ -113,10 +113,7 @@ func (s *Store) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
 // Release implements [guard.Store].
 func (s *Store) Release(ctx context.Context, l guard.Lease) error {
 	s.unfollow(l.Request)
-	err := s.do(ctx, l.Name, &operation{
-		call:     call{Verb: verbRelease, Owner: l.Owner, Token: l.Token, TTL: l.Rest, Value: record.Blob(l.Value)},
-		timeless: l.Token != 0 && l.Rest == 0 && time.Now().Before(l.Until),
-	}).err
+	err := s.do(ctx, l.Name, &operation{until: l.Until, call: call{Verb: verbRelease, Owner: l.Owner, Token: l.Token, TTL: l.Rest, Value: record.Blob(l.Value)}}).err
 	if s.life.Err() != nil { // A closed store stays closed.
 		return err
 	}

@@ -34,8 +34,9 @@ func (u *update) answer(done func(*operation) bool) {
 func (u *update) attempt() (err error) {
 	// The number is drawn before withdrawn operations are dropped, so their abandonment gets a higher one.
 	s, began, seq := u.store, time.Now(), u.store.seq.Add(1)
-	row, unread := u.last, u.last.Record != nil && len(u.ops) == 1 && u.ops[0].timeless && u.ops[0].seq == 0
-	if unread { // The row may be out of date, so only a successful write is an answer.
+	row, first := u.last, u.ops[0]
+	unread := row.Record != nil && len(u.ops) == 1 && first.Verb == verbRelease && first.Token != 0 && first.TTL == 0 && first.seq == 0 && began.Before(first.until)
+	if unread { // Such a release does not depend on the time. The row may be out of date, so only a successful write is an answer.
 		seq = 0 // Its time is too old for a note or a receipt.
 	} else if row, err = s.read(s.life, u.name); err != nil {
 		return err
@@ -60,7 +61,7 @@ func (u *update) attempt() (err error) {
 	switch {
 	case err != nil:
 		return storekit.Unavailable(err)
-	case unread && u.ops[0].result.err != nil:
+	case unread && first.result.err != nil:
 		return nil
 	case mustWrite || !bytes.Equal(before, data):
 		written, err := u.write(row, data, post)
@@ -73,7 +74,10 @@ func (u *update) attempt() (err error) {
 		if !written {
 			// A Guard takes a wait without a refusal for an outage. One stands unless an unposted call may have caused it.
 			stands := !slices.ContainsFunc(u.ops, func(op *operation) bool { return op.result.err == nil && op.seq == 0 })
-			u.answer(func(op *operation) bool { op.lost = true; return stands && op.result.err != nil && !unsettled(op) })
+			u.answer(func(op *operation) bool {
+				op.lost, op.result.position = true, min(op.result.position, 0) // A waiter soon checks that it is in the queue.
+				return stands && op.result.err != nil && !unsettled(op)
+			})
 			return nil
 		}
 	}
@@ -89,7 +93,9 @@ func (u *update) apply(row Row, in inbox, seq int64, readTook time.Duration) (p 
 	life := min(time.Second+4*(readTook+time.Duration(s.attempt.Load())), maxNoteLife)
 	mine := note{From: s.id, Seq: seq, Read: row.Now, Until: row.Now.Add(life)}
 	for _, op := range u.ops {
-		p.Renews, p.Waited = p.Renews || op.Verb == verbRenew, max(p.Waited, time.Since(op.since))
+		if op.Verb == verbRenew && (p.Until.IsZero() || op.until.Before(p.Until)) {
+			p.Until = op.until
+		}
 		if op.shown(row, in, s.id) {
 			continue
 		}

@@ -173,3 +173,12 @@ func TestLocksWorkThroughAProxyThatDropsTheInsertID(t *testing.T) {
 		assert.Empty(t, list(t, s))
 	})
 }
+
+// A note would carry the value a second time.
+func TestTheLargestSavedValueFitsIntoAPacketOf256KiB(t *testing.T) {
+	d := database{name: "d"}.createOn(t, mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync, "--max-allowed-packet=256K"))
+	s := open(t, d.dsn)
+	l := acquire(t, s, "x")
+	_, err := s.Save(t.Context(), l, guard.Saved{Value: strings.Repeat("1", 64<<10), Version: guard.Version{Token: l.Token}, Keep: time.Hour})
+	require.NoError(t, err)
+}

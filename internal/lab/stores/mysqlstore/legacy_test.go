@@ -69,13 +69,14 @@ func TestADepartureOfAnOldProcessIsAppliedAndALaterOneIsKept(t *testing.T) {
 }
 
 // The sessions' clock stands still, so a reservation never ends.
-func TestOnlyARenewalOverridesTheReservationOfAnOldWaiter(t *testing.T) {
+func TestOnlyAnUrgentRenewalOverridesTheReservationOfAnOldWaiter(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, d database) {
 		s := open(t, d.after(0))
 		l := acquire(t, s, "x")
 		l.TTL *= 2
 		renew := func(ctx context.Context) error { _, err := s.Renew(ctx, l); return err }
+		renewUrgently := func(ctx context.Context) error { l.Until = time.Now().Add(2 * time.Second); return renew(ctx) }
 		save := func(ctx context.Context) error {
 			_, err := s.Save(ctx, l, guard.Saved{Value: "1", Version: guard.Version{Token: l.Token}, Keep: time.Hour})
 			return err
@@ -88,11 +89,40 @@ func TestOnlyARenewalOverridesTheReservationOfAnOldWaiter(t *testing.T) {
 			defer cancel()
 			assert.ErrorIs(t, call(ctx), context.DeadlineExceeded)
 		}
-		reserve(64)
-		yields(renew)
 		reserve(30)
 		yields(save)
-		require.NoError(t, renew(t.Context()))
+		yields(renew)
+		reserve(127)
+		yields(renewUrgently)
+		reserve(31)
+		require.NoError(t, renewUrgently(t.Context()))
 		assert.Equal(t, []string{"0"}, d.row(t, "SELECT reserved FROM holdfast"))
+	})
+}
+
+func TestWithoutAnInboxADistantWaiterGetsABusyName(t *testing.T) {
+	onBoth(t, func(t *testing.T, d database) {
+		d.unmigrated(t)
+		via := func(trip time.Duration) guard.Name {
+			link, dsn := d.proxy(t)
+			link.Delay(trip/2, trip/2)
+			return lockOn(t, dsn)
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		var nearby sync.WaitGroup
+		defer nearby.Wait()
+		defer stop()
+		for range 8 {
+			name := via(2 * time.Millisecond)
+			nearby.Go(func() {
+				for ctx.Err() == nil {
+					_ = guard.Do(ctx, name, nothing)
+				}
+			})
+		}
+		distant := via(60 * time.Millisecond).Wait(30 * time.Second)
+		for range 3 {
+			require.NoError(t, guard.Do(t.Context(), distant, nothing))
+		}
 	})
 }
