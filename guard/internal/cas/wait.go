@@ -32,7 +32,8 @@ type waiters struct {
 type watch struct {
 	stop    context.CancelFunc
 	owners  map[string]*waiter
-	changed time.Time // when the holder or the waiters last changed
+	changed time.Time     // when the holder or the waiters last changed
+	pace    time.Duration // how long the last step of the queue took
 	seen    guard.State
 	seenAt  time.Time
 	report  int64 // the number of the one that set seen
@@ -119,11 +120,11 @@ func (s *Store) observe(ctx context.Context, name string, w *watch) {
 func (s *Store) pollPause(w *watch) time.Duration {
 	s.waiters.mu.Lock()
 	defer s.waiters.mu.Unlock()
-	quiet, trip := time.Since(w.changed)/4, time.Duration(s.trip.Load())
-	if w.ahead < 2 {
-		return min(quiet, maxPollPause)
+	quiet, limit := time.Since(w.changed)/4, maxPollPause
+	if w.ahead > 1 { // Its turn and slack last longer, even if all before it leave at once.
+		limit = 2 * (maxPollPause + time.Duration(s.trip.Load()))
 	}
-	return min(time.Duration(w.ahead)*max(quiet, trip/2, time.Millisecond), 2*(maxPollPause+trip))
+	return min(max(quiet, time.Duration(w.ahead)*max(quiet, w.pace/3, time.Millisecond)), limit)
 }
 
 // report notifies the waiters that a row concerns; it was read after sent. Without a record it
@@ -136,7 +137,7 @@ func (s *Store) report(name string, w *watch, row Row, sent time.Time) {
 		row.Expire(row.Now)
 		ahead := slices.IndexFunc(row.Queue, func(q *record.Waiter) bool { return w.owners[q.Owner] != nil })
 		if row.Highest != w.seen.Mark || ahead != w.ahead {
-			w.changed = now
+			w.changed, w.pace = now, now.Sub(w.changed)/time.Duration(max(w.ahead-ahead, 1))
 		}
 		w.seen, w.seenAt, w.report, w.ahead = row.Blocker(row.Now), now, ws.reports.Add(1), ahead
 	}
