@@ -10,8 +10,13 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
 )
 
-// maxInbox is the size from which an inbox takes no more notes. Their calls then only try again.
-const maxInbox = 1 << 20
+// maxNotes limits the notes that wait in an inbox; holders get twice that room. Further calls only try again.
+// Each note moves the row within its page, and MySQL then copies the locks of all statements that wait for
+// the row. Without a limit, 160 callers at once kept it busy for more than ten seconds.
+const maxNotes = 16
+
+// pendingNotes counts them by a text that JSON would escape within a string.
+var pendingNotes = fmt.Sprintf(`(LENGTH(inbox) - LENGTH(REPLACE(inbox, X'%x', X'%x')))`, `"calls":`, `"calls"`)
 
 // These are the results of a write that has a note.
 const (
@@ -51,8 +56,12 @@ func (t table) WriteOrPost(ctx context.Context, row cas.Row, data []byte, p cas.
 		fmt.Fprintf(&set, `%s = IF(%s, %s, %[1]s), `, a.column, wins, a.value)
 	}
 	if row.Inbox != nil { // CONCAT_WS skips a NULL.
-		fmt.Fprintf(&set, `inbox = IF(%s, CONCAT_WS(X'', X'%x', SUBSTRING(inbox, %d)), IF(LENGTH(inbox) >= %d, inbox, CONCAT_WS(X'', inbox, X'%x'))), `,
-			wins, p.Receipts, len(row.Inbox)+1, maxInbox, p.Note)
+		room := maxNotes
+		if !p.Until.IsZero() {
+			room *= 2
+		}
+		fmt.Fprintf(&set, `inbox = IF(%s, CONCAT_WS(X'', X'%x', SUBSTRING(inbox, %d)), IF(%s >= %d, inbox, CONCAT_WS(X'', inbox, X'%x'))), `,
+			wins, p.Receipts, len(row.Inbox)+1, pendingNotes, room, p.Note)
 	}
 	condition := ""
 	if p.Note == nil {

@@ -57,7 +57,7 @@ type Poster interface {
 // Post is what a write does to an inbox.
 type Post struct {
 	Receipts, Note []byte    // whole lines
-	Until          time.Time // when the first lease ends that the write renews; zero if it renews none
+	Until          time.Time // when the first lease ends that the calls are about; zero if none is a holder's
 }
 
 // Watcher is a Backend that reports changes. Otherwise waiters poll.

@@ -17,7 +17,7 @@ const overtakeAfter = 100 * time.Millisecond
 type operation struct {
 	call
 
-	until     time.Time // of the lease that it renews or releases
+	until     time.Time // of the lease, if it is a holder's call
 	since     time.Time
 	answer    chan result
 	withdrawn atomic.Bool
@@ -37,8 +37,8 @@ func (op *operation) isTry() bool { return op.Verb == verbAcquire && !op.Queue &
 // for a Try, since the winner has most likely taken the lock, nor with a large value, which it would send twice.
 func (op *operation) toPost() (c call, ok bool) {
 	if c = op.call; op.result.held != nil {
-		c.Refused = op.result.held.RetryIn
-		return c, op.result.position >= 0
+		c.Refused = max(op.result.held.RetryIn, 1)
+		return c, op.result.position >= 0 || op.seq > 0 // Its receipt also voids an earlier note that could grant.
 	}
 	return c, (c.Verb == verbRelease || op.result.err == nil) && (op.lost || !op.isTry() && len(c.Value) < 4<<10)
 }

@@ -65,18 +65,21 @@ func TestAHolderOutlastsWaitersAtItsOwnDistance(t *testing.T) {
 	})
 }
 
+// Sixty callers need several writes, since the inbox has room for 16.
 func TestEveryTryGetsOneOfManyFreePermits(t *testing.T) {
-	onTable(t, func(f fleet) {
-		var callers sync.WaitGroup
-		for _, p := range f.crowd(60, 100*time.Millisecond, guard.AtMost(100)) {
-			callers.Go(func() {
-				ran, err := guard.Try(f.Context(), p.Name("x"), nothing)
-				assert.NoError(f, err)
-				assert.True(f, ran)
-			})
-		}
-		callers.Wait()
-	})
+	for processes, trip := range map[int]time.Duration{16: 100 * time.Millisecond, 60: 40 * time.Millisecond} {
+		onTable(t, func(f fleet) {
+			var callers sync.WaitGroup
+			for _, p := range f.crowd(processes, trip, guard.AtMost(100)) {
+				callers.Go(func() {
+					ran, err := guard.Try(f.Context(), p.Name("x"), nothing)
+					assert.NoError(f, err)
+					assert.True(f, ran)
+				})
+			}
+			callers.Wait()
+		})
+	}
 }
 
 // takeTurns lets n processes take one lock again and again, and returns when each got it.

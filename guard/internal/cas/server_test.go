@@ -1,6 +1,7 @@
 package cas_test
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"maps"
@@ -121,12 +122,20 @@ func (l posting) WriteOrPost(_ context.Context, row cas.Row, data []byte, p cas.
 		case r.version == row.Version:
 			version = rand.Text()
 			l.rows[row.Name] = storedRow{data: data, version: version, idle: row.IdleFrom(), inbox: slices.Concat(p.Receipts, r.inbox[len(row.Inbox):])}
-		case ok:
+		case ok && bytes.Count(r.inbox, []byte(`"calls":`)) < room(p):
 			r.inbox = slices.Concat(r.inbox, p.Note)
 			l.rows[row.Name] = r
 		}
 	})
 	return version, nil
+}
+
+// room is the number of notes that mysqlstore accepts.
+func room(p cas.Post) int {
+	if p.Until.IsZero() {
+		return 16
+	}
+	return 32
 }
 
 // touch defeats the writes that are on their way, as a writer that ignores the inbox does.

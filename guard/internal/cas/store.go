@@ -47,11 +47,10 @@ type Store struct {
 
 // New returns a Store on b. It sends nothing yet.
 func New(b Backend) *Store {
-	s := &Store{backend: b, id: rand.Text()[:13], batches: map[string]*batch{}, written: map[string]Row{}}
+	s := &Store{backend: b, id: rand.Text()[:13], batches: map[string]*batch{}, written: map[string]Row{}, polls: make(chan struct{}, pollsAtOnce)}
 	s.poster, _ = b.(Poster)
 	s.life, s.end = context.WithCancelCause(context.Background())
 	s.sweeper.running = make(chan struct{}, sweepsAtOnce)
-	s.polls = make(chan struct{}, pollsAtOnce)
 	s.waiters.names = map[string]*watch{}
 	return s
 }
@@ -128,6 +127,6 @@ func (s *Store) Break(ctx context.Context, name string, token fence.Token) error
 // Save implements [guard.Saver].
 func (s *Store) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.Version, error) {
 	c := call{Verb: verbSave, Owner: l.Owner, Token: l.Token, Grace: l.Grace, TTL: v.Keep, Value: record.Blob(v.Value), Version: v.Version}
-	res := s.do(ctx, l.Name, &operation{call: c})
+	res := s.do(ctx, l.Name, &operation{until: l.Until, call: c})
 	return res.version, res.err
 }

@@ -93,7 +93,7 @@ func (u *update) apply(row Row, in inbox, seq int64, readTook time.Duration) (p 
 	life := min(time.Second+4*(readTook+time.Duration(s.attempt.Load())), maxNoteLife)
 	mine := note{From: s.id, Seq: seq, Read: row.Now, Until: row.Now.Add(life)}
 	for _, op := range u.ops {
-		if op.Verb == verbRenew && (p.Until.IsZero() || op.until.Before(p.Until)) {
+		if !op.until.IsZero() && (p.Until.IsZero() || op.until.Before(p.Until)) {
 			p.Until = op.until
 		}
 		if op.shown(row, in, s.id) {

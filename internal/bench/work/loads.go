@@ -33,7 +33,7 @@ var inMySQL = []Shape{
 // One process shows the statements of a free lock, and 160 are more than the queue takes.
 var mysqlProcesses = []Shape{
 	{Processes: 1, Goroutines: 1, Dur: time.Second}, {Processes: 16, Goroutines: 1},
-	{Processes: 160, Goroutines: 1, Reps: 1, Only: []string{"holdfast-mysql"}},
+	{Processes: 160, Goroutines: 1, Reps: 1, Dur: 10 * time.Second, Only: []string{"holdfast-mysql"}},
 }
 
 var uses = []Shape{

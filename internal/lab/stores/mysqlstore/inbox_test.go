@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -111,19 +110,26 @@ func TestAWriteKeepsANoteThatCameAfterItsRead(t *testing.T) {
 	})
 }
 
-func TestAFullInboxTakesNoNoteAndIsEmptiedByTheNextWrite(t *testing.T) {
+func TestAFullInboxTakesOnlyTheNotesOfHolders(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, d database) {
-		d.create(t, "x")
-		d.exec(t, "UPDATE holdfast SET version = '+a'")
-		var sizes []string
-		fill := sync.OnceFunc(func() { d.exec(t, "UPDATE holdfast SET version = '+b', inbox = REPEAT(' ', 1048576)") })
-		shared(t, before(func() {
-			fill()
-			sizes = append(sizes, d.row(t, "SELECT LENGTH(inbox) FROM holdfast")...)
-		}).open(t, d.dsn))
-		assert.Equal(t, []string{"1048576", "1048576"}, sizes)
-		assert.Less(t, len(d.row(t, "SELECT inbox FROM holdfast")[0]), 100)
+		l := shared(t, open(t, d.dsn))
+		renew := func(s guard.Store) { _, err := s.Renew(t.Context(), l); require.NoError(t, err) }
+		enter := func(s guard.Store) { shared(t, s) }
+		for i, c := range []struct {
+			call         func(guard.Store)
+			notes, after int
+		}{{enter, 15, 16}, {enter, 16, 16}, {renew, 31, 32}, {renew, 32, 32}} {
+			var notes []int
+			c.call(before(func() {
+				if notes == nil {
+					d.exec(t, "UPDATE holdfast SET version = CONCAT('+', ?), inbox = ?", i, strings.Repeat(`{"calls":[{}]}`+"\n", c.notes))
+				}
+				notes = append(notes, strings.Count(d.row(t, "SELECT inbox FROM holdfast")[0], `"calls":`))
+			}).open(t, d.dsn))
+			assert.Equal(t, []int{c.notes, c.after}, notes)
+			assert.NotContains(t, d.row(t, "SELECT inbox FROM holdfast")[0], "calls")
+		}
 	})
 }
 
