@@ -75,7 +75,7 @@ func (in inbox) acknowledge(from string, seq int64, now time.Time) {
 func encodeNotes(notes ...note) []byte {
 	var lines bytes.Buffer
 	for _, n := range notes {
-		_ = json.NewEncoder(&lines).Encode(n) // Only a year above 9999 could fail, and the record has the same time.
+		_ = json.NewEncoder(&lines).Encode(n) //nolint:errchkjson // Only a year above 9999 could fail, and the record has the same time.
 	}
 	return lines.Bytes()
 }

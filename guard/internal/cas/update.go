@@ -62,7 +62,7 @@ func (u *update) attempt() (err error) {
 	case err != nil:
 		return storekit.Unavailable(err)
 	case unread && first.result.err != nil:
-		return nil
+		return nil //nolint:nilerr // The next attempt reads the row.
 	case mustWrite || !bytes.Equal(before, data):
 		written, err := u.write(row, data, post)
 		if err != nil {

@@ -13,7 +13,9 @@ type Workload struct {
 }
 
 // OnRedis reports whether the workload with this name measures locks in Redis.
-func OnRedis(workload string) bool { return !slices.Contains([]string{"w7", "w8", "w10", "w11"}, workload) }
+func OnRedis(workload string) bool {
+	return !slices.Contains([]string{"w7", "w8", "w10", "w11"}, workload)
+}
 
 const ms = time.Millisecond
 
