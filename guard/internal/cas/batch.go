@@ -1,6 +1,7 @@
 package cas
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -20,6 +21,7 @@ type operation struct {
 	until     time.Time // of the lease, if it is a holder's call
 	since     time.Time
 	answer    chan result
+	refusal   atomic.Value // an error; see outrun
 	withdrawn atomic.Bool
 	read      atomic.Bool // A read for it has succeeded, so a write may follow.
 
@@ -57,18 +59,18 @@ func (op *operation) shown(row Row, in inbox, process string) (ok bool) {
 	return ok || op.Verb == verbRelease && op.seq == receipt // No later receipt has voided it.
 }
 
-// outrun refuses a Try that has no time for another race, if another has held the name since it began.
-func (op *operation) outrun(row Row, trip time.Duration) bool {
+// outrun prepares a refusal if another has held the name since a Try began. Otherwise a caller whose time ends
+// in a later race would see an outage. It reports whether the refusal is due, since a Guard waits only 10 s for one.
+func (op *operation) outrun(row Row) bool {
 	if !op.lost {
 		op.grants = row.Highest + row.LastID
 	}
-	if !op.isTry() || op.seq > 0 || row.Highest+row.LastID <= op.grants || len(row.Occupants()) > 0 || time.Since(op.since)+4*trip < time.Second {
+	if !op.isTry() || op.seq > 0 || row.Highest+row.LastID <= op.grants || len(row.Occupants()) > 0 {
 		return false
 	}
-	held := &guard.HeldError{State: row.Blocker(row.Now)}
-	held.RetryIn = time.Millisecond
-	op.result = result{err: held, held: held, position: -1}
-	return true
+	op.result = result{err: &guard.HeldError{State: guard.State{Name: row.Name, RetryIn: time.Millisecond}, Wake: make(chan struct{})}}
+	op.refusal.Store(op.result.err) // Its Wake makes the Guard abandon the owner, whose write may still win.
+	return time.Since(op.since) > storekit.CallLimit/2
 }
 
 // batch gathers the operations of this process on one name. They share a read and a write, since
@@ -100,7 +102,8 @@ func (s *Store) do(ctx context.Context, name string, op *operation) result {
 			return res
 		case <-time.After(min(s.startWorker(name, b), time.Until(end))):
 		case <-ctx.Done():
-			return result{err: context.Cause(ctx)}
+			refusal, _ := op.refusal.Load().(error)
+			return result{err: cmp.Or(refusal, context.Cause(ctx))}
 		}
 	}
 	return result{err: storekit.Unavailable(storekit.ErrSilent)}

@@ -23,7 +23,6 @@ func (f fleet) crowd(n int, trip time.Duration, opts ...guard.Option) (all []pro
 	return all
 }
 
-// The manual promises this for a TTL of thirty round trips.
 func TestReadersKeepTheirLeasesHoweverManyTheyAre(t *testing.T) {
 	const trip, ttl = 50 * time.Millisecond, 1500 * time.Millisecond
 	for _, c := range []struct{ processes, each int }{{5, 20}, {40, 1}} {
@@ -210,5 +209,21 @@ func TestABadNetworkLetsNoSecondHolderInAndLeavesTheNameFree(t *testing.T) {
 		ran, err := guard.Try(f.Context(), f.start(0).Name("x"), nothing)
 		require.NoError(f, err)
 		assert.True(f, ran)
+	})
+}
+
+// The readers renew together, and the inbox takes only 32 of their notes. The TTL is that of the manual.
+func TestReadersThatStartTogetherKeepTheirLeases(t *testing.T) {
+	onTable(t, func(f fleet) {
+		const readers, trip = 120, 50 * time.Millisecond
+		const ttl = (30 + readers/4) * trip
+		var all sync.WaitGroup
+		for i := range readers {
+			p := f.start(trip-time.Duration(i)*70*time.Microsecond, guard.Shared(), guard.TTL(ttl))
+			all.Go(func() {
+				assert.NoError(f, guard.Do(f.Context(), p.Name("x"), func(ctx context.Context) error { return pause(ctx, 2*ttl) }))
+			})
+		}
+		all.Wait()
 	})
 }

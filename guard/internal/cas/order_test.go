@@ -41,3 +41,31 @@ func TestAWaiterKeepsItsTurnInTheFirstCallOfItsProcess(t *testing.T) {
 		}
 	}
 }
+
+// assertServedInOrder lets waiters arrive one by one behind holder, which then keeps the name for hold.
+func assertServedInOrder(f fleet, holder process, waiters int, trip, hold time.Duration) {
+	l, err := guard.Acquire(f.Context(), holder.Name("x"))
+	require.NoError(f, err)
+	var all sync.WaitGroup
+	var arrived, served []int
+	for i := range waiters {
+		p := f.start(trip)
+		arrived = append(arrived, i)
+		all.Go(func() {
+			assert.NoError(f, guard.Do(f.Context(), p.Name("x"), func(context.Context) error { served = append(served, i); return nil }))
+		})
+		time.Sleep(10 * trip)
+	}
+	time.Sleep(hold)
+	require.NoError(f, l.Release())
+	all.Wait()
+	assert.Equal(f, arrived, served)
+}
+
+// All waiters ask again when the lease that they saw would end, and the inbox takes only 16 of their notes.
+func TestMoreWaitersThanAnInboxTakesKeepTheirOrderDuringALongHold(t *testing.T) {
+	onTable(t, func(f fleet) {
+		const trip = 10 * time.Millisecond
+		assertServedInOrder(f, f.start(trip), 24, trip, time.Minute)
+	})
+}

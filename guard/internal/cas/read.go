@@ -110,8 +110,7 @@ func (s *Store) ListJobs(ctx context.Context, each func(name string, v guard.Sav
 }
 
 func (s *Store) scanUntil(ctx context.Context, page func(context.Context, string) ([]Row, string, error), stop func(Row) bool) error {
-	for cursor := ""; ; {
-		var rows []Row
+	for cursor, rows := "", []Row(nil); ; {
 		err := s.request(ctx, func(ctx context.Context) (err error) {
 			rows, cursor, err = page(ctx, cursor)
 			return err

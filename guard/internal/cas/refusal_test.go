@@ -2,6 +2,7 @@ package cas_test
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,5 +38,26 @@ func TestAWaitThatEndsDuringLostRacesIsNoOutage(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 		require.ErrorIs(t, guard.Do(t.Context(), name.Wait(20*time.Millisecond), nothing), guard.ErrHeld)
 		require.ErrorIs(t, <-first, guard.ErrHeld)
+	})
+}
+
+// The server answers every request in time, and a rival comes and goes between each read and its write.
+func TestAWaitOnKubernetesThatRivalsOutrunIsNoOutage(t *testing.T) {
+	onKubernetes(t, func(f fleet) {
+		const trip = 20 * time.Millisecond
+		near, far := f.start(0), f.start(trip)
+		require.NoError(f, guard.Do(f.Context(), far.Name("x"), nothing))
+		ctx, stop := context.WithCancel(f.Context())
+		var rival sync.WaitGroup
+		rival.Go(func() {
+			for pause(ctx, trip-time.Millisecond) == nil {
+				_, _ = guard.Try(ctx, near.Name("x"), nothing)
+			}
+		})
+		for _, wait := range []time.Duration{5 * trip, 40 * trip, 11 * time.Second} {
+			assert.NotErrorIs(f, guard.Do(f.Context(), far.Name("x").Wait(wait), nothing), guard.ErrUnavailable)
+		}
+		stop()
+		rival.Wait()
 	})
 }

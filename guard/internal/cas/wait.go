@@ -32,7 +32,7 @@ type waiters struct {
 type watch struct {
 	stop    context.CancelFunc
 	owners  map[string]*waiter
-	changed time.Time     // when the holder or the waiters last changed
+	changed time.Time     // when the holder or the position last changed
 	pace    time.Duration // how long the last step of the queue took
 	seen    guard.State
 	seenAt  time.Time
@@ -62,12 +62,9 @@ func (s *Store) follow(q guard.Request, res result, reports int64) <-chan struct
 	w := ws.names[q.Name]
 	if w == nil {
 		ctx, stop := context.WithCancel(s.life)
-		w = &watch{stop: stop, owners: map[string]*waiter{}, ahead: res.position}
+		w = &watch{stop: stop, owners: map[string]*waiter{}, changed: now, ahead: res.position}
 		ws.names[q.Name] = w
 		go s.observe(ctx, q.Name, w)
-	}
-	if w.owners[q.Owner] == nil {
-		w.changed = now
 	}
 	one := &waiter{make(chan struct{}, 1), now, now.Add(res.held.RetryIn), res.held.Rests}
 	w.owners[q.Owner] = one
@@ -147,7 +144,8 @@ func (s *Store) report(name string, w *watch, row Row, sent time.Time) {
 			one.notify()
 		case s.poster == nil || sent.Before(one.asked):
 		case row.ShouldAsk(owner), w.seen.Rests && !one.coolDown,
-			row.Position(owner) == 0 && len(decodeInbox(row).notes) > 0: // A process may have posted its release and exited.
+			row.Queue[row.Position(owner)].Until.Sub(row.Now) < one.due.Sub(now), // Its last request was not stored.
+			row.Position(owner) == 0 && len(decodeInbox(row).notes) > 0:          // A process may have posted its release and exited.
 			one.notify()
 		}
 	}
