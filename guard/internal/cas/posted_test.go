@@ -288,11 +288,12 @@ func TestAPosterThatIsKilled(t *testing.T) {
 	}
 	for name, test := range map[string]func(*testing.T){
 		"while it waits costs a turn": func(t *testing.T) {
-			s := killed(t, "enqueue")
+			s := newStory(t, postman{verb: "enqueue", kills: true})
 			l := acquire(t, s.rival, request("x"))
 			_, err := s.store.Acquire(t.Context(), s.request)
 			require.ErrorIs(t, err, errReset)
-			require.NoError(t, s.rival.Release(t.Context(), l)) // This write does not read the note.
+			require.NoError(t, s.rival.Release(t.Context(), l))
+			s.post.deliver()
 			s.step()
 			holders, _, err := s.rival.Inspect(t.Context(), "x")
 			require.NoError(t, err)
