@@ -126,3 +126,20 @@ func TestWithoutAnInboxADistantWaiterGetsABusyName(t *testing.T) {
 		}
 	})
 }
+
+// A rival tries to write before each statement of the holder, so only a reservation lets the renewal through.
+func TestWithoutAnInboxARenewalThatAlwaysLosesReservesTheRow(t *testing.T) {
+	onBoth(t, func(t *testing.T, d database) {
+		d.unmigrated(t)
+		rival := open(t, d.dsn)
+		l := acquire(t, rival, "x")
+		holder := before(func() {
+			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+			defer cancel()
+			_ = rival.Release(ctx, guard.Lease{Request: request("x")})
+		}).open(t, d.dsn)
+		l.Until = time.Now().Add(8 * time.Second)
+		_, err := holder.Renew(t.Context(), l)
+		require.NoError(t, err)
+	})
+}
