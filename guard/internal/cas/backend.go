@@ -66,6 +66,12 @@ type Watcher interface {
 	Watch(ctx context.Context, name string, each func(Row)) error
 }
 
+// Peeker is a Backend with a cheaper read for acquisitions.
+type Peeker interface {
+	// Peek is like Read, but a row that is free may be out of date. The write of the grant then fails.
+	Peek(ctx context.Context, name string) (Row, error)
+}
+
 // JobPager is a Backend whose server can select job records. Otherwise all rows are read to find them.
 type JobPager interface {
 	// JobPage is like Page, but may leave out rows without a job record. A page may be empty.
@@ -80,7 +86,8 @@ type stored struct {
 	*record.Record
 }
 
-func encode(r *record.Record) ([]byte, error) { return json.Marshal(stored{format, r}) }
+// Encode returns a record as it is stored.
+func Encode(r *record.Record) ([]byte, error) { return json.Marshal(stored{format, r}) }
 
 // Decode reads a record; nil data is an empty one. A client rewrites the whole record, so it has to
 // refuse one that it does not understand. The result then shows a foreign holder, for lists.

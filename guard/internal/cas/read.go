@@ -47,13 +47,25 @@ func (s *Store) poll(name string) Row {
 	return row
 }
 
-func (s *Store) read(ctx context.Context, name string) (row Row, err error) {
+func (s *Store) read(ctx context.Context, name string) (Row, error) {
+	return s.readBy(ctx, name, s.backend.Read)
+}
+
+// readFor lets a new acquisition peek, since on a free row it always writes.
+func (s *Store) readFor(name string, ops []*operation) (Row, error) {
+	if peeker, ok := s.backend.(Peeker); ok && len(ops) == 1 && ops[0].Verb == verbAcquire && !ops[0].read.Load() {
+		return s.readBy(s.life, name, peeker.Peek)
+	}
+	return s.read(s.life, name)
+}
+
+func (s *Store) readBy(ctx context.Context, name string, read func(context.Context, string) (Row, error)) (row Row, err error) {
 	if name == "" || len(name) > maxName || !utf8.ValidString(name) {
 		return row, fmt.Errorf("%w: a name is 1 to %d bytes of UTF-8", guard.ErrInvalid, maxName)
 	}
 	sent := time.Now()
 	err = s.request(ctx, func(ctx context.Context) error {
-		row, err = s.backend.Read(ctx, name)
+		row, err = read(ctx, name)
 		return err
 	})
 	if err != nil {
@@ -67,9 +79,17 @@ func (s *Store) read(ctx context.Context, name string) (row Row, err error) {
 func (s *Store) Inspect(ctx context.Context, name string) (holders, queue []guard.State, err error) {
 	row, err := s.read(ctx, name)
 	if err == nil {
-		holders, queue = row.Inspect(row.Now)
+		holders, queue = s.inspect(row)
 	}
 	return holders, queue, err
+}
+
+func (s *Store) inspect(row Row) (holders, queue []guard.State) {
+	holders, queue = row.Inspect(row.Now)
+	for i := range holders {
+		s.hideMargin(&holders[i])
+	}
+	return holders, queue
 }
 
 // Load implements [guard.Saver].
@@ -84,7 +104,7 @@ func (s *Store) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) {
 // List implements [guard.Inspector].
 func (s *Store) List(ctx context.Context, each func(guard.State) bool) error {
 	return s.scanUntil(ctx, s.backend.Page, func(row Row) bool {
-		holders, _ := row.Inspect(row.Now)
+		holders, _ := s.inspect(row)
 		return slices.ContainsFunc(holders, func(h guard.State) bool { return !each(h) })
 	})
 }

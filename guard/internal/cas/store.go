@@ -29,9 +29,10 @@ const (
 // Store is a [guard.Store], [guard.Inspector] and [guard.Saver] on a Backend.
 type Store struct {
 	backend Backend
-	poster  Poster       // nil if the backend is none
-	id      string       // of this process in inboxes
-	seq     atomic.Int64 // the number of the last attempt
+	margin  time.Duration // see NewSkewed
+	poster  Poster        // nil if the backend is none
+	id      string        // of this process in inboxes
+	seq     atomic.Int64  // the number of the last attempt
 	life    context.Context
 	end     context.CancelCauseFunc
 	trip    atomic.Int64 // the duration of the last read
@@ -46,8 +47,11 @@ type Store struct {
 }
 
 // New returns a Store on b. It sends nothing yet.
-func New(b Backend) *Store {
-	s := &Store{backend: b, id: rand.Text()[:13], batches: map[string]*batch{}, written: map[string]Row{}, polls: make(chan struct{}, pollsAtOnce)}
+func New(b Backend) *Store { return NewSkewed(b, 0) }
+
+// NewSkewed is New for a server whose clocks differ by up to margin. It stores each lease for that much longer.
+func NewSkewed(b Backend, margin time.Duration) *Store {
+	s := &Store{backend: b, margin: margin, id: rand.Text()[:13], batches: map[string]*batch{}, written: map[string]Row{}, polls: make(chan struct{}, pollsAtOnce)}
 	s.poster, _ = b.(Poster)
 	s.life, s.end = context.WithCancelCause(context.Background())
 	s.sweeper.running = make(chan struct{}, sweepsAtOnce)
@@ -75,9 +79,12 @@ func (s *Store) Acquire(ctx context.Context, q guard.Request) (guard.Lease, erro
 	sent, reports := time.Now(), s.waiters.reports.Load()
 	op := &operation{call: call{
 		Verb: verbAcquire, Owner: q.Owner, Label: q.Label, Trace: q.Trace, Permits: q.Places,
-		Queue: q.Queue && s.poster != nil, TTL: q.TTL, Token: q.Floor,
+		Queue: q.Queue && s.poster != nil, TTL: q.TTL + s.margin, Token: q.Floor,
 	}}
 	res := s.do(ctx, q.Name, op)
+	if res.held != nil {
+		defer s.hideMargin(&res.held.State)
+	}
 	if held := res.held; held != nil && q.Queue && held.Value == "" && (res.position >= 0 || s.poster == nil) {
 		held.Wake = s.follow(q, res, reports)
 		return guard.Lease{}, held
@@ -93,6 +100,14 @@ func (s *Store) Acquire(ctx context.Context, q guard.Request) (guard.Lease, erro
 	return guard.Lease{}, res.err
 }
 
+// hideMargin leaves in RetryIn what is left of the lease itself, and zero during the margin. Callers
+// recognize a renewal by a later end, so the end that they see must not move.
+func (s *Store) hideMargin(state *guard.State) {
+	if !state.Rests && !state.Foreign {
+		state.RetryIn = max(state.RetryIn-s.margin, 0)
+	}
+}
+
 // slack is how long a waiter of this process needs to notice its turn and to claim it.
 func (s *Store) slack() time.Duration {
 	return min(s.waiters.minPause()+8*time.Duration(s.trip.Load()), maxSlack).Round(10 * time.Millisecond)
@@ -101,7 +116,7 @@ func (s *Store) slack() time.Duration {
 // Renew implements [guard.Store].
 func (s *Store) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
 	sent := time.Now()
-	res := s.do(ctx, l.Name, &operation{until: l.Until, call: call{Verb: verbRenew, Owner: l.Owner, TTL: l.TTL, Token: l.Token}})
+	res := s.do(ctx, l.Name, &operation{until: l.Until, call: call{Verb: verbRenew, Owner: l.Owner, TTL: l.TTL + s.margin, Token: l.Token}})
 	if res.err != nil {
 		return guard.Lease{}, res.err
 	}

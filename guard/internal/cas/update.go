@@ -38,7 +38,7 @@ func (u *update) attempt() (err error) {
 	unread := row.Record != nil && len(u.ops) == 1 && first.Verb == verbRelease && first.Token != 0 && first.TTL == 0 && first.seq == 0 && began.Before(first.until)
 	if unread { // Such a release does not depend on the time. The row may be out of date, so only a successful write is an answer.
 		seq = 0 // Its time is too old for a note or a receipt.
-	} else if row, err = s.read(s.life, u.name); err != nil {
+	} else if row, err = s.readFor(u.name, u.ops); err != nil {
 		return err
 	}
 	row.Compact(row.Now)
@@ -55,9 +55,9 @@ func (u *update) attempt() (err error) {
 	}
 	mustWrite := len(in.notes) > 0 || slices.ContainsFunc(u.ops, unsettled)
 	row.Updated = row.Now
-	before, _ := encode(row.Record) // A record that cannot be encoded fails below.
+	before, _ := Encode(row.Record) // A record that cannot be encoded fails below.
 	post := u.apply(row, in, seq, time.Since(began))
-	data, err := encode(row.Record)
+	data, err := Encode(row.Record)
 	switch {
 	case err != nil:
 		return storekit.Unavailable(err)
@@ -129,7 +129,7 @@ func (u *update) write(row Row, data []byte, p Post) (written bool, err error) {
 	s, creates := u.store, row.Version == ""
 	if creates { // A sweep brings "no row" back, so a late creation must not grant its old token.
 		row.Record = &record.Record{Name: u.name, Updated: row.Now}
-		data, _ = encode(row.Record)
+		data, _ = Encode(row.Record)
 	}
 	err = s.request(s.life, func(ctx context.Context) error {
 		if s.poster == nil || creates {

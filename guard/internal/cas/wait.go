@@ -68,6 +68,9 @@ func (s *Store) follow(q guard.Request, res result, reports int64) <-chan struct
 	}
 	one := &waiter{make(chan struct{}, 1), now, now.Add(res.held.RetryIn), res.held.Rests}
 	w.owners[q.Owner] = one
+	if left := res.held.RetryIn; left > 0 && left <= s.margin { // The waiter will not see this time; see hideMargin.
+		time.AfterFunc(left, one.notify)
+	}
 	if s.poster == nil && w.report > reports && w.concerns(one) { // An event may have overtaken the refusal.
 		one.notify()
 	}
