@@ -10,7 +10,7 @@ import (
 )
 
 // Check implements [guard.Checker]. It makes several writes, so do not call it every few seconds.
-func (s *Store) Check(ctx context.Context) error { return probe.Run(ctx, s, probe.Options{}).Err() }
+func (s *Store) Check(ctx context.Context) error { return s.locks.Check(ctx) }
 
 // Diagnose implements [guard.Checker]. It also tries the rights that locks can do without.
 func (s *Store) Diagnose(ctx context.Context) guard.Findings {
@@ -22,7 +22,7 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	defer cancel()
 	for _, right := range []struct{ method, path, without string }{
 		{http.MethodGet, k.path("?limit=1"), "locks and jobs cannot be listed"},
-		{http.MethodGet, k.watchPath("%check"), "waiters poll, since they cannot watch"},
+		{http.MethodGet, k.watchPath(leaseName("%check")), "waiters poll, since they cannot watch"},
 		{http.MethodDelete, k.path("/" + leaseName("%check") + "?dryRun=All"), "idle Leases cannot be deleted"},
 	} {
 		err := storekit.Call("panic", func() error {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/guard/casstore"
 )
 
 const (
@@ -52,7 +52,7 @@ func (k *leases) serverClock(ctx context.Context, l *lease) (reading, error) {
 	}
 	var trial lease
 	at, err := k.do(ctx, writeMethod(l.Metadata.ResourceVersion), k.path("/"+l.Metadata.Name+"?dryRun=All"), body, &trial)
-	if statusOf(err).code == http.StatusForbidden && errors.Is(err, guard.ErrUnsupported) || errors.Is(err, cas.ErrFull) {
+	if statusOf(err).code == http.StatusForbidden && errors.Is(err, guard.ErrUnsupported) || errors.Is(err, casstore.ErrFull) {
 		err = nil
 	}
 	at.date = trial.renewed()
@@ -79,12 +79,12 @@ func (k *leases) verify(ctx context.Context, l *lease, at reading) (reading, err
 }
 
 // age is the least time since l's last write. The Date only shows whether a dry run is worthwhile.
-func (k *leases) age(ctx context.Context, l *lease, row cas.Row, at reading) (time.Duration, error) {
+func (k *leases) age(ctx context.Context, l *lease, record casstore.Summary, at reading) (time.Duration, error) {
 	s := k.seen.note(l, at.answered, false)
 	observed := max(at.sent.Sub(s.before), 0)
-	unconfirmed := max(observed, l.minAge(row, at.earliest()))
+	unconfirmed := max(observed, l.minAge(record, at.earliest()))
 	switch {
-	case s.settled, l.minAge(row, row.Now) <= observed:
+	case s.settled, l.minAge(record, at.wall()) <= observed:
 		return observed, nil
 	case l.renewed().IsZero():
 		return unconfirmed, nil
@@ -93,16 +93,16 @@ func (k *leases) age(ctx context.Context, l *lease, row cas.Row, at reading) (ti
 	if err != nil || clock.date.IsZero() {
 		return unconfirmed, err
 	}
-	s = k.seen.note(l, clock.answered.Add(-l.minAge(row, clock.date)), true)
+	s = k.seen.note(l, clock.answered.Add(-l.minAge(record, clock.date)), true)
 	return clock.answered.Sub(s.before), nil
 }
 
 // refine lets the local clock supply the fractions of a second that the server's lacks, for a
 // cool-down only. Otherwise each run of a frequent job starts later than the last, until one is skipped.
-func refine(row cas.Row, at reading, age time.Duration) time.Duration {
-	if row.CoolDown == nil || row.Now.Sub(at.answered).Abs() > time.Millisecond { // The local clock is wrong.
+func refine(record casstore.Summary, at reading, age time.Duration) time.Duration {
+	if !record.CoolDown || at.wall().Sub(at.answered).Abs() > time.Millisecond { // The local clock is wrong.
 		return age
 	}
-	limit := min(2*time.Second, row.CoolDown.Until.Sub(row.CoolDown.Since)/2)
-	return max(age, min(row.Now.Sub(row.Updated), age+limit))
+	limit := min(2*time.Second, record.Until.Sub(record.Since)/2)
+	return max(age, min(at.wall().Sub(record.Updated), age+limit))
 }

@@ -27,11 +27,11 @@ import (
 	"strings"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/guard/casstore"
 	"github.com/holdfast-go/holdfast/internal/kubeclient"
 )
 
-type locks = cas.Store
+type locks = casstore.Store
 
 // Store keeps locks in the Leases of one namespace. It is a [guard.Store], [guard.Inspector],
 // [guard.Saver], [guard.JobLister] and [guard.Checker]. All methods may be called concurrently.
@@ -58,7 +58,8 @@ func New(client *http.Client, serverURL, namespace string) (*Store, error) {
 	}
 	server := strings.TrimRight(serverURL, "/")
 	l := &leases{api: api{connections: newConnections(client, server), server: server, namespace: namespace}}
-	return &Store{cas.New(l), l}, nil
+	store, err := casstore.New(l, casstore.Keys(leaseName))
+	return &Store{store, l}, err
 }
 
 // InCluster returns a Store that uses the service account of its pod. An empty namespace means the

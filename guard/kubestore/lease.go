@@ -11,8 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-go/holdfast/guard/internal/cas"
-	"github.com/holdfast-go/holdfast/guard/internal/record"
+	"github.com/holdfast-go/holdfast/guard/casstore"
 )
 
 // These names are part of the stored format.
@@ -24,7 +23,7 @@ const (
 )
 
 const (
-	keepIdle  = 10 * time.Minute // Tokens keep rising if the clock is set back by less.
+	keepIdle  = 10 * time.Minute // how long a process remembers what it has seen of a Lease
 	microTime = "2006-01-02T15:04:05.000000Z"
 
 	// Once managedFields are cleared, the server notes no times until a write brings an entry.
@@ -83,54 +82,48 @@ func (l *lease) renewed() (at time.Time) {
 }
 
 // identity is the holderIdentity that belongs to a record.
-func identity(r *record.Record) string {
-	if all := r.Occupants(); len(all) > 0 {
-		return fmt.Sprintf("%s_holdfast_%d", string([]rune(all[0].Label)), all[0].Token) // JSON replaces invalid UTF-8 in the same way.
+func identity(record casstore.Summary) string {
+	if record.Until.IsZero() {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("%s_holdfast_%d", record.Holder, record.Token)
 }
 
-// decode returns the row as it was at the moment of its last write; see [advance].
-func (l *lease) decode(name string, now time.Time) (row cas.Row, err error) {
-	var data []byte
+// decode returns the item as if it were written now; see [dated]. If another program has written
+// the Lease, the summary describes its term, which has no token.
+func (l *lease) decode(now time.Time) (item casstore.Item, record casstore.Summary) {
+	item = casstore.Item{Key: l.Metadata.Name, Version: l.Metadata.ResourceVersion, Now: now, Written: now, Native: l.raw}
 	if text, ok := l.Metadata.Annotations[recordAnnotation]; ok {
-		data = []byte(text)
+		item.Data = []byte(text)
 	}
-	row = cas.Row{Version: l.Metadata.ResourceVersion, Now: now, Object: l.raw}
-	if row.Record, err = cas.Decode(name, data, now); err != nil {
-		return row, err
-	}
-	if l.raw != nil && leaseName(row.Name) != l.Metadata.Name { // Somebody has copied the Lease.
-		row.Name = name
-	}
-	if who := l.Spec.HolderIdentity; who != identity(row.Record) { // client-go keeps annotations when it takes over.
-		row.Holders, row.CoolDown, row.Value, row.Updated = nil, nil, "", now
+	record, err := casstore.Describe(item.Data)
+	if who := l.Spec.HolderIdentity; err == nil && who != identity(record) { // client-go keeps annotations when it takes over.
+		item.Foreign, record = &casstore.Foreign{Holder: who}, casstore.Summary{Updated: now}
 		if who != "" {
-			until := now.Add(time.Duration(l.Spec.LeaseDurationSeconds) * time.Second)
-			row.Holders = []*record.Holder{{Foreign: true, Party: record.Party{Label: who, Until: until}}}
+			record.Until = now.Add(time.Duration(l.Spec.LeaseDurationSeconds) * time.Second)
 		}
 	}
-	return row, nil
+	return item, record // The store refuses a record that it cannot read.
 }
 
-// advance turns the end of a lease or cool-down from the writer's clock into the reader's. Only its
-// distance from the write counts, which was at least age ago.
-func advance(row cas.Row, age time.Duration) cas.Row {
-	for _, h := range row.Occupants() {
-		h.Until = row.Now.Add(h.Until.Sub(row.Updated) - age)
+// dated completes an item that was written at least age ago. Only the distance of a lease's end from
+// its write counts, so the writer's clock does not matter.
+func dated(item casstore.Item, record casstore.Summary, age time.Duration) casstore.Item {
+	if item.Written = item.Now.Add(-age); item.Foreign != nil && item.Foreign.Holder != "" {
+		item.Foreign.Until = record.Until.Add(-age)
 	}
-	return row
+	return item
 }
 
 // minAge is the least age of l's last write when a server's clock shows serverNow.
-func (l *lease) minAge(row cas.Row, serverNow time.Time) time.Duration {
+func (l *lease) minAge(record casstore.Summary, serverNow time.Time) time.Duration {
 	written, margin := l.renewed(), time.Second+serverSkew
 	switch {
 	case written.IsZero():
-		written, margin = row.Updated, clientSkew
-	case row.CoolDown != nil: // Nobody is working, and a job must not be late.
+		written, margin = record.Updated, clientSkew
+	case record.CoolDown: // Nobody is working, and a job must not be late.
 		margin = time.Second
-	case len(row.Holders) > 0 && row.Holders[0].Foreign:
+	case record.Token == 0:
 		// The server notes when a write begins. client-go counts from its end, up to a lease later.
 		margin += time.Duration(l.Spec.LeaseDurationSeconds) * time.Second
 	}
@@ -171,32 +164,33 @@ func (l *lease) edit(renewed time.Time, change func(metadata, spec object)) ([]b
 	return json.Marshal(o)
 }
 
-// encode returns the Lease for a record and its encoding.
-func encode(row cas.Row, data []byte) ([]byte, error) {
+// encode returns the Lease for an item.
+func encode(item casstore.Item) ([]byte, error) {
 	var l lease
-	if row.Object != nil {
-		if err := l.UnmarshalJSON(row.Object); err != nil {
+	if item.Native != nil {
+		if err := l.UnmarshalJSON(item.Native); err != nil {
 			return nil, err
 		}
 	}
-	before, err := l.decode(row.Name, row.Now)
+	record, err := casstore.Describe(item.Data)
 	if err != nil {
 		return nil, err
 	}
-	l.Metadata.Name, l.Metadata.ResourceVersion = leaseName(row.Name), row.Version
-	return l.edit(row.Now, func(metadata, spec object) {
-		child(metadata, "annotations")[recordAnnotation] = string(data)
+	before, _ := casstore.Describe([]byte(l.Metadata.Annotations[recordAnnotation])) // Without one there was no grant.
+	l.Metadata.Name, l.Metadata.ResourceVersion = item.Key, item.Version
+	return l.edit(record.Updated, func(metadata, spec object) {
+		child(metadata, "annotations")[recordAnnotation] = string(item.Data)
 		labels := child(metadata, "labels")
-		if old, ours := labels[discardLabel]; row.Version == "" || ours && old != never {
-			labels[discardLabel] = strconv.FormatInt(row.IdleFrom().Add(keepIdle).Unix(), 10)
+		if old, ours := labels[discardLabel]; item.Version == "" || ours && old != never {
+			labels[discardLabel] = strconv.FormatInt(record.Expires.Unix(), 10)
 		} else {
 			labels[discardLabel] = never
 		}
-		if row.Highest != before.Highest { // A release that skips its read has the object from before the grant.
+		if record.Token != before.Token { // A release that skips its read has the object from before the grant.
 			spec["acquireTime"], spec["leaseTransitions"] = spec["renewTime"], min(l.Spec.LeaseTransitions, math.MaxInt32-1)+1
 		}
 		// client-go can miss a second write within one second, so it is told of one second more.
-		seconds := math.Ceil(row.Blocker(row.Now).RetryIn.Seconds()) + 1
-		spec["holderIdentity"], spec["leaseDurationSeconds"] = identity(row.Record), int64(min(seconds, math.MaxInt32))
+		seconds := math.Ceil(max(record.Until.Sub(record.Updated), 0).Seconds()) + 1
+		spec["holderIdentity"], spec["leaseDurationSeconds"] = identity(record), int64(min(seconds, math.MaxInt32))
 	})
 }

@@ -11,18 +11,21 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/guard/casstore"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
-const watchFor = 5 * time.Minute
+const (
+	watchFor = 5 * time.Minute
+	pageSize = 64
+)
 
 var (
 	errNoLease      = errors.New("the answer is no Lease; is this the URL of a Kubernetes API server?")
 	errNoAnnotation = errors.New("the server did not store the annotation " + recordAnnotation + "; an admission policy may remove it")
 )
 
-// leases is the [cas.Backend].
+// leases is the [casstore.Backend], [casstore.Watcher] and [casstore.Index]. A key is the name of a Lease.
 type leases struct {
 	api
 	seen  sightings
@@ -33,57 +36,76 @@ type leases struct {
 	watchForbidden atomic.Pointer[time.Time] // when a watch was last answered with 403
 }
 
-// Read starts again if a dry run finds that the Lease has changed.
-func (k *leases) Read(ctx context.Context, name string) (cas.Row, error) {
+// Get starts again if a dry run finds that the Lease has changed.
+func (k *leases) Get(ctx context.Context, key string) (casstore.Item, error) {
 	for {
-		row, err := k.readOnce(ctx, name)
+		item, err := k.getOnce(ctx, key)
 		if status := statusOf(err); !status.conflict() {
-			return row, err
+			return item, err
 		}
 	}
 }
 
-func (k *leases) readOnce(ctx context.Context, name string) (cas.Row, error) {
+func (k *leases) getOnce(ctx context.Context, key string) (casstore.Item, error) {
 	var l lease
-	at, err := k.do(ctx, http.MethodGet, k.path("/"+leaseName(name)), nil, &l)
+	at, err := k.do(ctx, http.MethodGet, k.path("/"+key), nil, &l)
 	switch status := statusOf(err); {
 	case status.noSuchLease():
-		l.Metadata.Name = leaseName(name)
+		l.Metadata.Name = key
 	case err != nil:
-		return cas.Row{}, err
+		return casstore.Item{}, err
 	case l.Metadata.UID == "":
-		return cas.Row{}, errNoLease
+		return casstore.Item{}, errNoLease
 	}
 	if at, err = k.verify(ctx, &l, at); err != nil {
-		return cas.Row{}, err
+		return casstore.Item{}, err
 	}
-	row, err := l.decode(name, at.wall())
-	if err != nil || len(row.Occupants()) == 0 {
-		return row, err
+	item, record := l.decode(at.wall())
+	if record.Until.IsZero() {
+		return item, nil
 	}
-	age, err := k.age(ctx, &l, row, at)
-	return advance(row, refine(row, at, age)), err
+	age, err := k.age(ctx, &l, record, at)
+	return dated(item, record, refine(record, at, age)), err
 }
 
-// Write also creates by PUT, which unlike POST works under a Role with resourceNames.
-func (k *leases) Write(ctx context.Context, row cas.Row, data []byte) (string, error) {
-	body, err := encode(row, data)
+// Now is never needed, since each item has the time of its own request.
+func (k *leases) Now(ctx context.Context) (time.Time, error) {
+	item, err := k.Get(ctx, leaseName("%clock"))
+	return item.Now, err
+}
+
+// Put also creates by PUT, which unlike POST works under a Role with resourceNames.
+func (k *leases) Put(ctx context.Context, item casstore.Item) (string, error) {
+	body, err := encode(item)
 	if err != nil {
 		return "", err
 	}
 	var l lease
-	at, err := k.do(ctx, writeMethod(row.Version), k.path("/"+leaseName(row.Name)), body, &l)
+	at, err := k.do(ctx, writeMethod(item.Version), k.path("/"+item.Key), body, &l)
 	switch status := statusOf(err); {
 	case status.conflict():
 		return "", nil
 	case err != nil:
 		return "", err
-	case l.Metadata.Annotations[recordAnnotation] != string(data):
-		return "", k.annotate.refused(row.Name, errNoAnnotation)
+	case l.Metadata.Annotations[recordAnnotation] != string(item.Data):
+		return "", k.annotate.refused(item.Key, errNoAnnotation)
 	}
-	k.annotate.accepted(row.Name)
+	k.annotate.accepted(item.Key)
 	k.seen.note(&l, at.answered, true)
 	return l.Metadata.ResourceVersion, nil
+}
+
+func (k *leases) Delete(ctx context.Context, item casstore.Item) error {
+	var l lease
+	if err := l.UnmarshalJSON(item.Native); err != nil {
+		return err
+	}
+	body := fmt.Appendf(nil, `{"preconditions": {"uid": %q, "resourceVersion": %q}}`, l.Metadata.UID, item.Version)
+	_, err := k.do(ctx, http.MethodDelete, k.path("/"+item.Key), body, nil)
+	if status := statusOf(err); status.code == http.StatusConflict || status.noSuchLease() {
+		return nil
+	}
+	return err
 }
 
 type list struct {
@@ -91,8 +113,17 @@ type list struct {
 	Items    []lease
 }
 
+// items does not confirm ages, since nothing is decided on a list.
+func (page *list) items(at reading) (items []casstore.Item) {
+	for _, l := range page.Items {
+		item, record := l.decode(at.wall())
+		items = append(items, dated(item, record, l.minAge(record, at.earliest())))
+	}
+	return items
+}
+
 func (k *leases) list(ctx context.Context, selector, cursor string) (page list, at reading, err error) {
-	query := fmt.Sprintf("?limit=%d&labelSelector=%s&continue=%s", cas.SweepSize, url.QueryEscape(selector), url.QueryEscape(cursor))
+	query := fmt.Sprintf("?limit=%d&labelSelector=%s&continue=%s", pageSize, url.QueryEscape(selector), url.QueryEscape(cursor))
 	at, err = k.do(ctx, http.MethodGet, k.path(query), nil, &page)
 	if status := statusOf(err); status.code == http.StatusGone && status.Metadata.Continue != "" { // It goes on in a newer snapshot.
 		page.Metadata, err = status.Metadata, nil
@@ -106,8 +137,13 @@ func (k *leases) list(ctx context.Context, selector, cursor string) (page list, 
 	return page, at, err
 }
 
-func (k *leases) Page(ctx context.Context, cursor string) (rows []cas.Row, next string, err error) {
+func (k *leases) List(ctx context.Context, cursor string) (items []casstore.Item, next string, err error) {
 	return k.page(ctx, discardLabel, cursor)
+}
+
+func (k *leases) ListExpired(ctx context.Context) ([]casstore.Item, error) {
+	page, at, err := k.list(ctx, fmt.Sprint(discardLabel, "<", time.Now().Unix()), "")
+	return page.items(at), err
 }
 
 const (
@@ -118,24 +154,23 @@ const (
 	adopted = discardLabel + "=" + never // The label of these Leases does not show how long their values last.
 )
 
-// JobPage lists the Leases that last beyond jobHorizon, and then the adopted ones. Its cursor holds
+// ListJobs lists the Leases that last beyond jobHorizon, and then the adopted ones. Its cursor holds
 // the selector too, which must stay the same for all pages of a list.
-func (k *leases) JobPage(ctx context.Context, cursor string) (rows []cas.Row, next string, err error) {
+func (k *leases) ListJobs(ctx context.Context, cursor string) (items []casstore.Item, next string, err error) {
 	selector, cursor, _ := strings.Cut(cursor, " ")
 	if selector == "" {
 		selector = fmt.Sprint(discardLabel, ">", time.Now().Add(jobHorizon).Unix())
 	}
-	switch rows, next, err = k.page(ctx, selector, cursor); {
+	switch items, next, err = k.page(ctx, selector, cursor); {
 	case next != "":
 		next = selector + " " + next
 	case selector != adopted:
 		next = adopted
 	}
-	return rows, next, err
+	return items, next, err
 }
 
-// page does not confirm ages, since nothing is decided on a list.
-func (k *leases) page(ctx context.Context, selector, cursor string) (rows []cas.Row, next string, err error) {
+func (k *leases) page(ctx context.Context, selector, cursor string) (items []casstore.Item, next string, err error) {
 	page, at, err := k.list(ctx, selector, cursor)
 	if err == nil && cursor == "" && selector != adopted && len(page.Items) == 0 { // The list of a misspelled namespace is empty too.
 		_, err := k.do(ctx, http.MethodGet, k.namespacePath(), nil, nil)
@@ -146,50 +181,20 @@ func (k *leases) page(ctx context.Context, selector, cursor string) (rows []cas.
 			return nil, "", err
 		}
 	}
-	for _, l := range page.Items {
-		row, err := l.decode(l.Metadata.Name, at.wall())
-		if err == nil {
-			row = advance(row, l.minAge(row, at.earliest()))
-		}
-		rows = append(rows, row)
-	}
-	return rows, page.Metadata.Continue, err
+	return page.items(at), page.Metadata.Continue, err
 }
 
-// Sweep reads each candidate again, because the label is stale if client-go has taken over.
-func (k *leases) Sweep(ctx context.Context) error {
-	page, at, err := k.list(ctx, fmt.Sprint(discardLabel, "<", time.Now().Unix()), "")
-	if err != nil {
-		return err
-	}
-	for _, l := range page.Items {
-		row, err := l.decode(l.Metadata.Name, at.wall())
-		if err == nil && len(row.Occupants()) > 0 {
-			row, err = k.Read(ctx, row.Name)
-		}
-		if err != nil || row.Version != l.Metadata.ResourceVersion || row.Now.Sub(row.IdleFrom()) < keepIdle {
-			continue
-		}
-		body := fmt.Appendf(nil, `{"preconditions": {"uid": %q, "resourceVersion": %q}}`, l.Metadata.UID, row.Version)
-		_, err = k.do(ctx, http.MethodDelete, k.path("/"+l.Metadata.Name), body, nil)
-		if status := statusOf(err); err != nil && status.code != http.StatusConflict && !status.noSuchLease() {
-			return err
-		}
-	}
-	return nil
+func (k *leases) watchPath(key string) string {
+	return k.path("?watch=true&fieldSelector=metadata.name%3D" + key)
 }
 
-func (k *leases) watchPath(name string) string {
-	return k.path("?watch=true&fieldSelector=metadata.name%3D" + leaseName(name))
-}
-
-func (k *leases) Watch(ctx context.Context, name string, each func(cas.Row)) error {
+func (k *leases) Watch(ctx context.Context, key string, each func(casstore.Item)) error {
 	if at := k.watchForbidden.Load(); at != nil && time.Since(*at) < time.Minute {
 		return nil // The caller polls.
 	}
 	ctx, cancel := context.WithTimeout(ctx, watchFor)
 	defer cancel()
-	stream, _, err := k.open(ctx, http.MethodGet, k.watchPath(name), nil)
+	stream, _, err := k.open(ctx, http.MethodGet, k.watchPath(key), nil)
 	if statusOf(err).code == http.StatusForbidden {
 		k.watchForbidden.Store(new(time.Now()))
 	}
@@ -208,22 +213,18 @@ func (k *leases) Watch(ctx context.Context, name string, each func(cas.Row)) err
 			return err // The caller reads the Lease, and watches again.
 		}
 		now := time.Now() // Waiters use only durations, so any clock will do.
-		row, err := e.Object.decode(name, now)
-		if err != nil {
-			return err
-		}
-		s := k.seen.note(&e.Object, now, e.Type == "MODIFIED")
-		row = advance(row, now.Sub(s.before))
-		silence.Reset(maxSilence(row))
-		each(row)
+		item, record := e.Object.decode(now)
+		age := now.Sub(k.seen.note(&e.Object, now, e.Type == "MODIFIED").before)
+		silence.Reset(maxSilence(record, age))
+		each(dated(item, record, age))
 	}
 }
 
 // maxSilence is when a watch has missed a renewal, so that either the holder or the connection is dead.
 // The read that follows finds that out before the lease ends.
-func maxSilence(row cas.Row) time.Duration {
-	if b := row.Blocker(row.Now); !b.Rests {
-		return max(b.RetryIn/3*2, minPatience)
+func maxSilence(record casstore.Summary, age time.Duration) time.Duration {
+	if record.CoolDown {
+		return watchFor
 	}
-	return watchFor
+	return max((max(record.Until.Sub(record.Updated), 0)-age)/3*2, minPatience)
 }

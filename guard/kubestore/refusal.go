@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/guard/casstore"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
@@ -41,7 +41,7 @@ func (r *right) refused(target string, err error) error {
 	return refused(access, err)
 }
 
-// refused leaves an outage unmarked, because package cas marks it.
+// refused leaves an outage unmarked, because the store marks it.
 func refused(access *storekit.Access, err error) error {
 	if access.Passing() {
 		return err
@@ -66,7 +66,7 @@ func (a *api) explain(k *kind, target string, err error) error {
 		return refused(&a.login, err)
 	case status.code == http.StatusForbidden && strings.Contains(status.Message, "exceeded quota: "):
 		a.accepted(k, target) // The server checks quotas last.
-		return fmt.Errorf("%w: the namespace's quota of Leases is used up; raise it, or allow list and delete so that idle Leases go: %w", cas.ErrFull, err)
+		return fmt.Errorf("%w: the namespace's quota of Leases is used up; raise it, or allow list and delete so that idle Leases go: %w", casstore.ErrFull, err)
 	case status.code == http.StatusForbidden && strings.Contains(status.Message, "status unknown for quota: "): // The quota is new.
 		a.accepted(k, target)
 	case status.code == http.StatusForbidden:
