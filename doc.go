@@ -15,6 +15,8 @@
 //	guard/etcdstore       etcd, in a module of its own
 //	guard/mysqlstore      MySQL or MariaDB
 //	guard/kubestore       Kubernetes Leases, for leaders and jobs
+//	guard/zkstore         ZooKeeper, in a module of its own
+//	guard/casstore        any other server that can compare and swap
 //	guard/memstore        memory, for tests and single processes
 //	guard/guardtest       the test suite for authors of stores
 //

@@ -19,7 +19,7 @@ import (
 // snippetImports are the packages that a snippet may use without importing them. A leading "./"
 // stands for this module.
 const snippetImports = `context database/sql errors fmt log log/slog net/http testing testing/synctest time
-	./guard/mysqlstore
+	./guard/casstore ./guard/mysqlstore
 	github.com/redis/go-redis/v9 go.opentelemetry.io/otel go.opentelemetry.io/otel/sdk/trace google.golang.org/grpc
 	./fence ./fence/redisfence ./fence/sqlfence ./guard ./guard/guardtest ./guard/memstore ./guard/pgstore
 	./guard/job ./guard/redisstore ./guard/redlock ./middleware/grpcguard ./middleware/httpguard ./middleware/lockpage ./otelx ./retry`

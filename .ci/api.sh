@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 apidiff=golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
-modules=(. guard/etcdstore)
+modules=(. guard/etcdstore guard/zkstore)
 releases="cf3c786 $(grep '^[^#]' internal/lab/compat/releases.txt)"
 
 for release in $releases; do

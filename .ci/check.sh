@@ -21,7 +21,7 @@ commit_waiting="$(race_directories | sed 's/^/race:/') installs"
 commit_alone=timing
 release_busy="vet model billing_virtual"
 release_waiting="mutate billing_real newest servers"
-release_alone="clientgo lottery"
+release_alone="clientgo lottery zookeeper"
 
 format() {
 	local wrong
@@ -35,7 +35,7 @@ format() {
 tidy() { each_module go mod tidy -diff; }
 
 # For this system lint vets. Other modules are tests and examples, which may be
-# for Unix only, and guard/etcdstore, which leaves the system to etcd's client.
+# for Unix only, and the stores' own modules, which leave the system to their clients.
 vet() {
 	GOOS=windows go vet ./...
 	GOOS=darwin go vet ./...
@@ -78,9 +78,19 @@ clientgo() { make clientgo; }
 # The timing step plays on the other stores. The control group must then show two holders, which on
 # MySQL only about one play in six does.
 lottery() {
-	local play=(go run -C internal/lab ./faults lottery -seed "${HOLDFAST_TEST_SEED:-1}" -memory 0 -redis 0 -postgres 0 -etcd 0) status=0
+	local play=(go run -C internal/lab ./faults lottery -seed "${HOLDFAST_TEST_SEED:-1}" -memory 0 -redis 0 -postgres 0 -etcd 0 -zookeeper 0) status=0
 	"${play[@]}" -mysql 40 -mariadb 0 -kubernetes 0 -logs || status=1
 	"${play[@]}" -mysql 100 -mariadb 60 -kubernetes 24 -control || status=1
+	return $status
+}
+
+# The race step has a single server. This one has an ensemble of three, and the benchmark.
+zookeeper() {
+	local play=(go run -C internal/lab ./faults lottery -seed "${HOLDFAST_TEST_SEED:-1}" -memory 0 -redis 0 -postgres 0 -etcd 0 -mysql 0 -mariadb 0 -kubernetes 0) status=0
+	go test -C guard/zkstore -count=1 -run 'Ensemble|Leader' -ensemble || status=1
+	go test -C guard/zkstore -run '^$' -bench . -benchtime 10s || status=1
+	"${play[@]}" -zookeeper 200 -logs || status=1
+	"${play[@]}" -zookeeper 40 -control || status=1
 	return $status
 }
 

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Installs both public modules and the command as a user does, outside the checkout and without
+# Installs the public modules and the command as a user does, outside the checkout and without
 # replace directives, and takes a lock with each: first from a git URL, then from module zips.
 # It tests the working tree, and needs the full history.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . .ci/lib.sh
-fixtures=$PWD/.ci/testdata/install
+checkout=$PWD fixtures=$PWD/.ci/testdata/install
 
 fail() {
 	echo "install: $*" >&2
@@ -28,12 +28,14 @@ await() {
 	done
 }
 
-# The servers listen only on sockets in the current directory.
+# Redis and etcd listen only on sockets in the current directory.
 start_servers() {
 	local client=unix://etcd:0 peer=unix://peer:0
 	"${HOLDFAST_REDIS_SERVER:-redis-server}" --port 0 --unixsocket redis.sock --save '' >redis.log 2>&1 &
 	"$etcd" --listen-client-urls $client --advertise-client-urls $client --listen-peer-urls $peer \
 		--initial-advertise-peer-urls $peer --initial-cluster default=$peer >etcd.log 2>&1 &
+	./zookeeper zookeeper.address >zookeeper.log 2>&1 &
+	await zookeeper.log 'ready to serve'
 	await redis.log 'ready to accept connections'
 	await etcd.log 'ready to serve client requests'
 }
@@ -54,6 +56,9 @@ floors() { grep -v '^#' "$fixtures/floors.txt"; }
 # version_in DIRECTORY MODULE prints the version that the service there has selected.
 version_in() { go -C "$1" list -m -f '{{.Version}}' "$2"; }
 
+# pin_of STORE prints the version of the main module that the store's own module requires.
+pin_of() { sed -n "s,^[[:space:]]*$module \(v[^ ]*\)$,\1,p" "$checkout/guard/$1/go.mod"; }
+
 # try_store STORE VERSION SOCKET adds the store to a service that is on the oldest supported
 # dependencies, and runs the service.
 try_store() (
@@ -65,10 +70,11 @@ try_store() (
 	go get "$module/guard/$1@$2" 2>get.log || fail "$(cat get.log)"
 	if grep '^go: upgraded' get.log; then fail "adding $1 upgrades a service; see $fixtures/floors.txt"; fi
 	go mod tidy 2>tidy.log || fail "$(cat tidy.log)"
-	if [ "$1" = etcdstore ]; then
+	if [ "$1" != redisstore ]; then
+		pin=$(pin_of "$1")
 		# The go command silently takes a newer version if the pinned one lacks a package.
-		if [ "$(version_in . "$module")" != "$pin" ] || ! go build "$module/guard/etcdstore"; then
-			fail "etcdstore does not build against $pin, which it requires; run make pin"
+		if [ "$(version_in . "$module")" != "$pin" ] || ! go build "$module/guard/$1"; then
+			fail "$1 does not build against $pin, which it requires; run make pin"
 		fi
 	fi
 	go run . "$work/$3"
@@ -92,6 +98,7 @@ try_etcd_command() (
 	cd etcd-command
 	go mod init build 2>get.log
 	go get -tool "$module/guard/etcdstore/cmd/holdfast@$1" 2>get.log || fail "$(cat get.log)"
+	pin=$(pin_of etcdstore)
 	[ "$(version_in . "$module")" = "$pin" ] || fail "the command is missing from $pin; run make pin"
 	go install tool
 	"$GOBIN/holdfast" run --store "unix://$work/redis.sock" installed -- true
@@ -99,13 +106,15 @@ try_etcd_command() (
 	echo "ok  holdfast with etcd"
 )
 
-pin=$(version_in guard/etcdstore "$module")
-revision=$pin
-if [[ $pin =~ [0-9]{14}-([0-9a-f]{12})$ ]]; then revision=${BASH_REMATCH[1]}; fi
-git merge-base --is-ancestor "$revision" HEAD ||
-	fail "etcdstore requires $pin, which is not an ancestor of HEAD; fetch the full history, or run make pin"
+for dir in $store_modules; do
+	pin=$(pin_of "${dir#guard/}")
+	revision=$pin
+	if [[ $pin =~ [0-9]{14}-([0-9a-f]{12})$ ]]; then revision=${BASH_REMATCH[1]}; fi
+	git merge-base --is-ancestor "$revision" HEAD ||
+		fail "$dir requires $pin, which is not an ancestor of HEAD; fetch the full history, or run make pin"
+done
 
-bash .ci/setup redis-server
+bash .ci/setup redis-server zookeeper
 etcd=$(go -C .ci/tools/etcd tool -n go.etcd.io/etcd/server/v3)
 
 # The path is the same on every run, because the build cache is keyed by source directory.
@@ -114,6 +123,7 @@ work=${work%/}/holdfast-install-$(pwd | cksum | cut -d ' ' -f 1)
 mkdir -m 700 "$work" || fail "remove $work unless another run is using it"
 trap clean_up EXIT
 snapshot
+go build -o "$work/zookeeper" .ci/testdata/zookeeper.go
 query=latest
 [ -z "$(git tag --list '*v[0-9]*')" ] || query=main # With tags, "latest" is not the snapshot.
 cd "$work"
@@ -130,10 +140,12 @@ export GONOPROXY=${module%/*} GONOSUMDB=${module%/*} GIT_ALLOW_PROTOCOL=file GIT
 git config --file "$work/gitconfig" "url.file://$work/repository.insteadOf" "https://$module"
 try_store redisstore $query redis.sock
 try_store etcdstore $query etcd:0
+try_store zkstore $query zookeeper.address
 try_command $query
 try_etcd_command $query
 main_version=$(version_in redisstore "$module")
 etcdstore_version=$(version_in etcdstore "$module/guard/etcdstore")
+zkstore_version=$(version_in zkstore "$module/guard/zkstore")
 
 # The go command has packed the zips as a proxy would. They are now the only source.
 echo "from module zips:"
@@ -143,5 +155,6 @@ export GOPROXY=file://$work/proxy GONOPROXY=none GOSUMDB=off
 # etcdstore is first: with GONOPROXY set, go get misses a nested module if the same version of
 # its parent is already in the cache.
 try_store etcdstore "$etcdstore_version" etcd:0
+try_store zkstore "$zkstore_version" zookeeper.address
 try_store redisstore "$main_version" redis.sock
 try_command "$main_version"

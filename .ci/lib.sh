@@ -2,6 +2,7 @@
 # What the scripts beside this file share. They run in the root of the repository.
 
 module=$(go list -m)
+store_modules='guard/etcdstore guard/zkstore' # These are public too.
 
 timing='/timing(/|$)' # These packages test bounds in real time, so make test leaves them to make check.
 

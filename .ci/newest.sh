@@ -17,7 +17,11 @@ test_upgraded() {
 go get -u -t ./...
 test_upgraded
 
-# The upgraded copy of the main module raises the dependencies that both share.
+# The upgraded copy of the main module raises the dependencies that they share.
 cd guard/etcdstore
 go get go.etcd.io/etcd/client/v3@latest
+test_upgraded
+
+cd ../zkstore
+go get github.com/go-zookeeper/zk@latest
 test_upgraded

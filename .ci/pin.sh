@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Sets the version of the main module that guard/etcdstore requires:
+# Sets the version of the main module that guard/etcdstore and guard/zkstore require:
 #
 #	.ci/pin.sh [COMMIT|TAG]    by default the newest commit that HEAD shares with main
 #
-# Users of etcdstore get that version unless they ask for a newer one. Move it when etcdstore needs
-# something new from the main module, and after a fix that its users should have.
+# Their users get that version unless they ask for a newer one. Move it when one of them needs
+# something new from the main module, and after a fix that their users should have.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . .ci/lib.sh
@@ -28,6 +28,6 @@ else
 	version=${tag%.*}.$((${tag##*.} + 1))-0.$suffix
 fi
 
-go -C guard/etcdstore mod edit -require="$module@$version"
+for dir in $store_modules; do go -C "$dir" mod edit -require="$module@$version"; done
 each_module go mod tidy
-echo "guard/etcdstore requires $version"
+echo "$store_modules: $version"

@@ -5,6 +5,7 @@ import (
 	"context"
 	"database/sql"
 	"net/http"
+	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/casstore"
 )
 
 var (
@@ -36,4 +38,5 @@ var (
 	consume          func(ctx context.Context, offset int64) (int64, error)
 	registerServices func(*grpc.Server)
 	newStore         func(testName string) guard.Store
+	connectBackend   func(*testing.T) casstore.Backend
 )

@@ -5,6 +5,7 @@ go 1.26.0
 replace (
 	github.com/holdfast-go/holdfast => ../..
 	github.com/holdfast-go/holdfast/guard/etcdstore => ../../guard/etcdstore
+	github.com/holdfast-go/holdfast/guard/zkstore => ../../guard/zkstore
 )
 
 require (
@@ -12,8 +13,10 @@ require (
 	github.com/chromedp/cdproto v0.161.6
 	github.com/chromedp/chromedp v0.24.2
 	github.com/go-sql-driver/mysql v1.9.3
+	github.com/go-zookeeper/zk v1.0.4
 	github.com/holdfast-go/holdfast v0.0.0
 	github.com/holdfast-go/holdfast/guard/etcdstore v0.0.0
+	github.com/holdfast-go/holdfast/guard/zkstore v0.0.0
 	github.com/jackc/pgx/v5 v5.13.0
 	github.com/lib/pq v1.12.3
 	github.com/redis/go-redis/v9 v9.22.0

@@ -73,6 +73,8 @@ func prepare(t *testing.T, on Ground) func(*Play) *game {
 		open = startMySQL(t, on).begin
 	case Kubernetes:
 		open = startKubernetes(t).begin
+	case ZooKeeper:
+		open = startZooKeeper(t).begin
 	case Redis:
 	}
 	return func(p *Play) *game { return playReal(p, open) }

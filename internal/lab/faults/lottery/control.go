@@ -13,13 +13,13 @@ import (
 
 const twoHolders = "two hold a name"
 
-// Control plays the share of MySQL, MariaDB and Kubernetes with stores that write without checking
-// the version. It returns an error unless the judge finds two holders on each of them.
+// Control plays the share of MySQL, MariaDB, Kubernetes and ZooKeeper with stores that write without
+// checking the version. It returns an error unless the judge finds two holders on each of them.
 func (s Share) Control() error {
 	s.Plays = maps.Clone(s.Plays)
 	maps.DeleteFunc(s.Plays, func(on Ground, n int) bool { return n == 0 || !on.swaps() })
 	if len(s.Plays) == 0 {
-		return errors.New("the control needs plays on MySQL, MariaDB or Kubernetes")
+		return errors.New("the control needs plays on MySQL, MariaDB, Kubernetes or ZooKeeper")
 	}
 	dir, err := os.MkdirTemp("", "faults-")
 	if err != nil {

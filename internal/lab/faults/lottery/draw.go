@@ -41,10 +41,11 @@ var scales = map[Ground]scale{
 		time.Minute, 5 * time.Minute, 10 * time.Second, 5 * time.Millisecond},
 	Redis: {serverTTLs, time.Second, time.Second, 100 * time.Millisecond, 250 * time.Millisecond},
 	// There each new connection takes 50 ms of CPU time.
-	Postgres: durableScale,
-	Etcd:     durableScale,
-	MySQL:    durableScale,
-	MariaDB:  durableScale,
+	Postgres:  durableScale,
+	Etcd:      durableScale,
+	MySQL:     durableScale,
+	MariaDB:   durableScale,
+	ZooKeeper: durableScale,
 	// On a busy machine the shortest leases end before an API server has granted them.
 	Kubernetes: {serverTTLs[2:], durableScale.begins, durableScale.works, durableScale.pause, durableScale.slack},
 }
@@ -71,7 +72,7 @@ func New(on Ground, seed uint64) *Play {
 	quick, together := calls < 60 && (on == Redis || draw.Chance(r, 2)), draw.Between(r, 0, s.begins) // plays on Redis are few
 	use := draw.Pick(r, uses...)
 	places := draw.Pick(r, []int{0}, []int{0}, []int{0, 1, 2, 5}, []int{0, shared, shared}, []int{3})
-	if on == Kubernetes { // It has only exclusive locks.
+	if on == Kubernetes || on == ZooKeeper { // They have only exclusive locks.
 		places = []int{0}
 	}
 	for range calls {
@@ -118,7 +119,7 @@ func settings(r *rand.Rand, on Ground, ttl time.Duration) Settings {
 		s.ReleaseWithin = min(s.ReleaseWithin, stuck/2) // a play has no time for more
 	}
 	switch on {
-	case Memory, Etcd, Kubernetes:
+	case Memory, Etcd, Kubernetes, ZooKeeper:
 	case MySQL, MariaDB:
 		s.Session = mysqlSession(r, on)
 	case Postgres:
@@ -165,6 +166,8 @@ func (p *Play) faults() []world.Fault {
 		return append(server, Crash, Dies, Dies, Killed, Killed, OldSnapshot, Migration)
 	case p.On == Kubernetes: // A restart costs as much CPU time as many plays.
 		return append(slices.Repeat(append(server, Dies), 3), Crash)
+	case p.On == ZooKeeper:
+		return append(server, Dies, Crash, Crash, Crash, Crash, SessionEnds, SessionEnds, SessionEnds, SessionEnds)
 	case p.Service.Cluster:
 		return slices.Concat(links, calm, []world.Fault{world.Migrate, world.Migrate, world.Migrate})
 	case p.Service.Grace:

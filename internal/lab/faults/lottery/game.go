@@ -157,13 +157,15 @@ func (g *game) lasts() time.Duration {
 	return sum
 }
 
-// outlastRestart lets the calls go on until a server that crashed has been back for the length of a
-// play. It reports whether they ended by then.
+// outlastRestart lets the calls go on until a crashed server or a frozen client has been back for the
+// length of a play. It reports whether they ended by then.
 func (g *game) outlastRestart(calls <-chan struct{}) bool {
 	recent := func() bool {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		return slices.ContainsFunc(g.troubles, func(t *trouble) bool { return t.fault == Crash && !t.over(time.Now().Add(-g.lasts())) })
+		return slices.ContainsFunc(g.troubles, func(t *trouble) bool {
+			return (t.fault == Crash || t.fault == SessionEnds) && !t.over(time.Now().Add(-g.lasts()))
+		})
 	}
 	for g.On.swaps() && recent() {
 		if within(calls, 100*time.Millisecond) {

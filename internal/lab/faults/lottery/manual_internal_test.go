@@ -22,10 +22,13 @@ import (
 	"github.com/holdfast-go/holdfast/guard/mysqlstore"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/guard/redlock"
+	"github.com/holdfast-go/holdfast/guard/zkstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/kubeserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
+	"github.com/holdfast-go/holdfast/internal/testenv/zookeeper"
 )
 
 // This test is here because the lottery can start a server of every kind.
@@ -88,13 +91,24 @@ func openEveryStore(t *testing.T) map[string]guard.Store {
 	return map[string]guard.Store{
 		"redisstore": openRedisStore(), "redlock": quorum, "pgstore": pg,
 		"etcdstore": etcdstore.New(startEtcd(t).admin), "memstore": memstore.New(),
-		"mysqlstore": sqltest.MySQLStore(t, mariaDB), "kubestore": kubernetesOnNewServer(t),
+		"mysqlstore": sqltest.MySQLStore(t, mariaDB), "kubestore": kubernetesOnNewServer(t), "zkstore": zooKeeperOnNewServer(t),
 	}
 }
 
 func kubernetesOnNewServer(t *testing.T) guard.Store {
 	server := kubeserver.Use(t)
 	store, err := kubestore.New(server.Admin, server.URL, "default")
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = store.Close() })
+	return store
+}
+
+func zooKeeperOnNewServer(t *testing.T) guard.Store {
+	conn, err := connectZooKeeper(t, proc.Use(t, zookeeper.Spec()).Addr())
+	require.NoError(t, err)
+	root, err := conn.Create("/holdfast", nil, 0, anybody)
+	require.NoError(t, err)
+	store, err := zkstore.New(conn, root, anybody)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = store.Close() })
 	return store

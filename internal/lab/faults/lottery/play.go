@@ -27,16 +27,17 @@ const (
 	MySQL      Ground = "mysql"
 	MariaDB    Ground = "mariadb"
 	Kubernetes Ground = "kubernetes"
+	ZooKeeper  Ground = "zookeeper"
 )
 
 // Grounds are all there are.
-var Grounds = []Ground{Memory, Redis, Postgres, Etcd, MySQL, MariaDB, Kubernetes}
+var Grounds = []Ground{Memory, Redis, Postgres, Etcd, MySQL, MariaDB, Kubernetes, ZooKeeper}
 
 func (g Ground) real() bool { return g != Memory }
 
 // swaps reports whether the store works by compare-and-swap. The servers of those stores take longer
 // to restart than a play lasts, so their plays wait for that, and always end with a fresh client.
-func (g Ground) swaps() bool { return g == MySQL || g == MariaDB || g == Kubernetes }
+func (g Ground) swaps() bool { return g == MySQL || g == MariaDB || g == Kubernetes || g == ZooKeeper }
 
 // Play is all that is drawn for one seed.
 type Play struct {

@@ -18,7 +18,7 @@ const playLimit = 40 * time.Second
 func (o Order) limit() time.Duration {
 	limit := playLimit
 	for _, e := range New(o.On, o.Seed).Events {
-		if e.Fault == Crash && o.On.swaps() {
+		if e.Fault == Crash && o.On.swaps() || e.Fault == SessionEnds {
 			limit += time.Minute
 		}
 	}

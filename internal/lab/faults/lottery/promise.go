@@ -44,6 +44,7 @@ const (
 	Killed      world.Fault = "KILL CONNECTION"
 	OldSnapshot world.Fault = "a transaction stays open"
 	Migration   world.Fault = "the schema is run again"
+	SessionEnds world.Fault = "a client is frozen beyond its session"
 )
 
 // endedLocked reports whether the service may have ended a lease that was asked for

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -56,16 +57,23 @@ type remote struct {
 	tb     testing.TB
 	faults map[world.Fault]serverFault // All others happen to a link.
 
-	links   []*link.Link // of each Guard
-	one     sync.Mutex   // The server has one fault at a time.
+	links   [][]*link.Link // of each Guard, one for each server
+	one     sync.Mutex     // The server has one fault at a time.
 	answers answers
 }
 
 // link returns the address at which the next Guard reaches the server.
-func (m *remote) link(server string) string {
-	l := link.Start(m.tb, server)
-	m.links = append(m.links, l)
-	return l.Addr()
+func (m *remote) link(server string) string { return m.linkAll(server)[0] }
+
+// linkAll is link for the servers of a cluster.
+func (m *remote) linkAll(servers ...string) (addresses []string) {
+	var links []*link.Link
+	for _, server := range servers {
+		l := link.Start(m.tb, server)
+		links, addresses = append(links, l), append(addresses, l.Addr())
+	}
+	m.links = append(m.links, links)
+	return addresses
 }
 
 // opened connects a store, and returns the results of a ground's open method.
@@ -80,7 +88,7 @@ func (m *remote) paused(since time.Time) time.Duration {
 }
 
 func (m *remote) heal() {
-	for _, l := range m.links {
+	for _, l := range slices.Concat(m.links...) {
 		l.Pass()
 	}
 }
@@ -91,12 +99,14 @@ func (m *remote) happen(ctx context.Context, r *rand.Rand, f world.Fault, to int
 	switch {
 	case f == Dies:
 		// A link that was only blocked would open again at the end of another fault.
-		m.links[to].Retarget(link.NoServer)
-		m.links[to].Reset()
+		for _, l := range m.links[to] {
+			l.Retarget(link.NoServer)
+			l.Reset()
+		}
 		return fmt.Sprint("guard ", to), nil
 	case m.faults[f] == nil:
 		did = fmt.Sprintf("guard %d for %v", to, lasts.Round(time.Millisecond))
-		return did, world.Disturb(r, m.links[to:to+1], f, lasts, ttl/8)
+		return did, world.Disturb(r, m.links[to], f, lasts, ttl/8)
 	}
 	m.one.Lock()
 	defer m.one.Unlock()

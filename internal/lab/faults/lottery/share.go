@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/internal/etcdbin"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
+	"github.com/holdfast-go/holdfast/internal/testenv/zookeeper"
 )
 
 // Share is how much is played.
@@ -24,7 +25,7 @@ type Share struct {
 const sayEvery = 10 * time.Second
 
 // side is how many plays go on at a time for each CPU. On servers they mostly wait.
-var side = map[Ground]int{Memory: 1, Redis: 8, Postgres: 2, Etcd: 4, MySQL: 2, MariaDB: 2, Kubernetes: 2}
+var side = map[Ground]int{Memory: 1, Redis: 8, Postgres: 2, Etcd: 4, MySQL: 2, MariaDB: 2, Kubernetes: 2, ZooKeeper: 1}
 
 // missing is what this machine lacks for plays on a ground.
 func missing(on Ground) error {
@@ -37,6 +38,9 @@ func missing(on Ground) error {
 		return err
 	case Etcd, Kubernetes:
 		_, err := etcdbin.Path()
+		return err
+	case ZooKeeper:
+		_, err := zookeeper.Program()
 		return err
 	case Memory, Redis:
 	}

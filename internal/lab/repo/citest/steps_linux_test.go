@@ -81,8 +81,8 @@ func TestEveryStepRunsAndAnyFailureFailsTheCheck(t *testing.T) {
 		{
 			args:     []string{"release"},
 			together: []string{"go vet", "./model/...", "mutate/run", "newest.sh", "servers.sh"},
-			alone:    []string{"make clientgo", "-logs", "-control"},
-			fails:    []string{none, "go vet", "mutate/run", "make clientgo", "-logs", "-control"},
+			alone:    []string{"make clientgo", "-logs", "-control", "-ensemble", "-bench", "-zookeeper 200", "-control"},
+			fails:    []string{none, "go vet", "mutate/run", "make clientgo", "-logs", "-control", "-ensemble", "-bench", "-zookeeper 200"},
 		},
 	} {
 		for _, fails := range tier.fails {

@@ -45,7 +45,7 @@ func list(t *testing.T, dir, goos string) *checker {
 
 func TestPackagesImportWhatTheTableAllows(t *testing.T) {
 	for _, goos := range []string{"linux", "darwin", "windows"} {
-		for _, dir := range []string{"", "/guard/etcdstore"} {
+		for _, dir := range []string{"", "/guard/etcdstore", "/guard/zkstore"} {
 			c := list(t, root+dir, goos)
 			require.Contains(t, c.all, module+"/guard")
 			for _, p := range c.all {
@@ -93,11 +93,12 @@ func TestRowsAgreeOnWhatNobodyMayImport(t *testing.T) {
 	}
 }
 
-// It is for guard/etcdstore, a module of its own.
-func TestNobodyElseBuildsTheClientOfEtcd(t *testing.T) {
+// They are for guard/etcdstore and guard/zkstore, which are modules of their own.
+func TestNobodyElseBuildsTheClientsOfEtcdAndZooKeeper(t *testing.T) {
 	modules, err := os.ReadFile(root + "/go.mod")
 	require.NoError(t, err)
 	assert.NotContains(t, string(modules), "go.etcd.io")
+	assert.NotContains(t, string(modules), "zookeeper")
 }
 
 func TestPackageOfTestsNeedsNoRow(t *testing.T) {

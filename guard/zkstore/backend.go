@@ -1,0 +1,159 @@
+package zkstore
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/casstore"
+)
+
+const (
+	clockNode = "clock"
+	pageSize  = 64
+	keySize   = 40
+
+	// orphan stands for the version of a node that does not have exactly one child, and so cannot be written.
+	orphan = "?"
+)
+
+var isKey = regexp.MustCompile(`^[0-9a-f]{40}$`)
+
+// backend is the [casstore.Backend], [casstore.Peeker] and [casstore.Watcher].
+//
+// ZooKeeper's own versions start again after a deletion, and wrap around. So a version is a random name. It
+// is the first line of the node's data, and the name of its only child, which each write must delete.
+type backend struct {
+	conn *zk.Conn
+	root string
+	acl  []zk.ACL
+}
+
+func (b *backend) path(key string) string { return b.root + "/" + key }
+
+// Get reads after a write, because only that proves that the server is up to date. A deposed leader
+// would still answer a sync.
+func (b *backend) Get(ctx context.Context, key string) (casstore.Item, error) {
+	now, err := b.Now(ctx)
+	if err != nil {
+		return casstore.Item{}, err
+	}
+	item, err := b.read(key)
+	if item.Now = now; item.Version == orphan {
+		err = fmt.Errorf("%w: zkstore: somebody has changed the node %s or deleted its child; delete the node", guard.ErrUnsupported, b.path(key))
+	}
+	return item, err
+}
+
+func (b *backend) Peek(ctx context.Context, key string) (casstore.Item, error) {
+	if err := b.awaitSession(ctx); err != nil {
+		return casstore.Item{}, err
+	}
+	return b.read(key)
+}
+
+func (b *backend) read(key string) (casstore.Item, error) {
+	data, stat, err := b.conn.Get(b.path(key))
+	return toItem(key, data, stat), b.explain(except(err, zk.ErrNoNode), key)
+}
+
+func toItem(key string, data []byte, stat *zk.Stat) casstore.Item {
+	if stat == nil || stat.Czxid == 0 {
+		return casstore.Item{}
+	}
+	version, record, ok := bytes.Cut(data, []byte("\n"))
+	if !ok || stat.NumChildren != 1 {
+		version, record = []byte(orphan), []byte{}
+	}
+	return casstore.Item{Key: key, Version: string(version), Data: record, Written: time.UnixMilli(stat.Mtime)}
+}
+
+func (b *backend) Put(_ context.Context, item casstore.Item) (string, error) {
+	node, version := b.path(item.Key), rand.Text()
+	data, child := slices.Concat([]byte(version+"\n"), item.Data), &zk.CreateRequest{Path: node + "/" + version, Acl: b.acl}
+	ops, conflict := []any{&zk.CreateRequest{Path: node, Data: data, Acl: b.acl}, child}, zk.ErrNodeExists
+	if item.Version != "" {
+		ops = []any{&zk.DeleteRequest{Path: node + "/" + item.Version, Version: -1}, child, &zk.SetDataRequest{Path: node, Data: data, Version: -1}}
+		conflict = zk.ErrNoNode
+	}
+	if _, err := b.conn.Multi(ops...); err != nil {
+		return "", b.explain(except(err, conflict), item.Key)
+	}
+	return version, nil
+}
+
+func (b *backend) Delete(_ context.Context, item casstore.Item) error {
+	node := b.path(item.Key)
+	_, err := b.conn.Multi(&zk.DeleteRequest{Path: node + "/" + item.Version, Version: -1}, &zk.DeleteRequest{Path: node, Version: -1})
+	return b.explain(except(err, zk.ErrNoNode), item.Key)
+}
+
+// List has ZooKeeper name all keys at the first page, since it cannot name only some. The cursor has the rest.
+func (b *backend) List(ctx context.Context, cursor string) (items []casstore.Item, next string, err error) {
+	if cursor == "" {
+		if _, err := b.Now(ctx); err != nil { // See Get.
+			return nil, "", err
+		}
+		keys, _, err := b.conn.Children(b.root)
+		if err != nil {
+			return nil, "", b.explain(err, "")
+		}
+		cursor = strings.Join(slices.DeleteFunc(keys, func(key string) bool { return !isKey.MatchString(key) }), "")
+	}
+	n := min(len(cursor)/keySize, pageSize)
+	items, errs := make([]casstore.Item, n), make([]error, n)
+	var reads sync.WaitGroup // They share one round trip.
+	for i := range n {
+		reads.Go(func() { items[i], errs[i] = b.read(cursor[i*keySize:][:keySize]) })
+	}
+	reads.Wait()
+	return slices.DeleteFunc(items, func(item casstore.Item) bool { return item.Version == "" }), cursor[n*keySize:], cmp.Or(errs...)
+}
+
+// Now is a write, because ZooKeeper tells the time only as that of a change.
+func (b *backend) Now(ctx context.Context) (time.Time, error) {
+	if err := b.awaitSession(ctx); err != nil {
+		return time.Time{}, err
+	}
+	stat, err := b.conn.Set(b.path(clockNode), nil, -1)
+	if errors.Is(err, zk.ErrNoNode) {
+		if _, err = b.conn.Create(b.path(clockNode), nil, zk.FlagPersistent, b.acl); except(err, zk.ErrNodeExists) == nil {
+			stat, err = b.conn.Set(b.path(clockNode), nil, -1)
+		}
+	}
+	if err != nil {
+		return time.Time{}, b.explain(err, clockNode)
+	}
+	return time.UnixMilli(stat.Mtime), nil
+}
+
+// Watch returns at an absent node, since the caller then takes the name or finds another holder.
+func (b *backend) Watch(ctx context.Context, key string, each func(casstore.Item)) error {
+	for ctx.Err() == nil {
+		data, stat, changed, err := b.conn.GetW(b.path(key))
+		if err == nil || errors.Is(err, zk.ErrNoNode) {
+			each(toItem(key, data, stat))
+		}
+		if err != nil {
+			return b.explain(err, key)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+func (b *backend) Address() string { return b.conn.Server() + b.root }

@@ -1,0 +1,88 @@
+// Package zkstore keeps locks in ZooKeeper. It offers what package casstore does: there are no shared locks,
+// and waiters are not served in order.
+//
+//	store, err := zkstore.New(conn, "/holdfast", zk.AuthACL(zk.PermAll))
+//
+// A lock is a lease with a TTL in a persistent node. It outlasts the loss of a session, and it does not
+// exclude Curator's locks or those of zk.NewLock. Leases end by the clock of the ensemble's leader, so the
+// members' clocks must agree within the [Skew].
+//
+// The manual covers [operation] and the [guarantees].
+//
+// [operation]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/zookeeper.md
+// [guarantees]: https://github.com/holdfast-go/holdfast/blob/main/docs/guarantees.md
+package zkstore
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/go-zookeeper/zk"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/casstore"
+)
+
+const defaultSkew = time.Second
+
+type locks = casstore.Store
+
+// Store keeps locks below one node. It is a [guard.Store], [guard.Inspector], [guard.Saver],
+// [guard.JobLister] and [guard.Checker]. All methods may be called concurrently.
+type Store struct{ *locks }
+
+// Option changes a setting of [New].
+type Option func(*settings)
+
+type settings struct{ skew time.Duration }
+
+// Skew states how far the clocks of the ensemble's members can differ. A dead holder's name stays taken for
+// that much longer than its lease. The default is 1 s, and 0 suits a single server. [New] refuses more than a minute.
+func Skew(d time.Duration) Option { return func(s *settings) { s.skew = d } }
+
+// New returns a Store below root, a node that must exist and should serve nothing else. It sends nothing
+// yet. Its error matches [guard.ErrInvalid].
+//
+// ZooKeeper does not pass a node's ACL on to its children, so the Store gives acl to each node that it creates.
+// That must let every process that shares the locks read, write, create and delete.
+//
+// The connection may be shared, and stays yours to close.
+func New(conn *zk.Conn, root string, acl []zk.ACL, opts ...Option) (*Store, error) {
+	s := settings{skew: defaultSkew}
+	for _, opt := range opts {
+		if opt != nil {
+			opt(&s)
+		}
+	}
+	const needed = zk.PermRead | zk.PermWrite | zk.PermCreate | zk.PermDelete
+	var granted int32
+	for _, entry := range acl {
+		granted |= entry.Perms
+	}
+	switch {
+	case conn == nil:
+		return nil, fmt.Errorf("%w: zkstore: the connection is nil", guard.ErrInvalid)
+	case root == "/", !path.IsAbs(root), path.Clean(root) != root, strings.ContainsFunc(root, forbidden):
+		return nil, fmt.Errorf("%w: zkstore: the root %q is no path such as /holdfast", guard.ErrInvalid, root)
+	case granted&needed != needed:
+		return nil, fmt.Errorf("%w: zkstore: the ACL must allow reading, writing, creating and deleting, as zk.AuthACL(zk.PermAll) does", guard.ErrInvalid)
+	}
+	store, err := casstore.New(&backend{conn: conn, root: root, acl: slices.Clone(acl)}, casstore.Skew(s.skew))
+	if err != nil {
+		return nil, err
+	}
+	return &Store{store}, nil
+}
+
+// forbidden reports the characters that ZooKeeper refuses in a path.
+//
+// Source: https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#ch_zkDataModel
+func forbidden(r rune) bool { return unicode.IsControl(r) || r >= 0xd800 && r <= 0xf8ff || r >= 0xfff0 }
+
+// Close gives a running clean-up of idle nodes a second to finish, and ends all requests. Close the Guard
+// first, since it releases its locks, and the connection afterwards.
+func (s *Store) Close() error { return s.locks.Close() }

@@ -1,0 +1,149 @@
+package zkstore_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
+)
+
+// Ensembles hold nodes like this one, so never edit it. Package casstore freezes the record.
+const (
+	frozenKey    = "8bcd62162e06946d9d068fff28d08a4da5619294"
+	frozenChild  = "AAAAAAAAAAAAAAAAAAAAAAAAAA"
+	frozenRecord = `{"format":1,"name":"jobs/Report","highest":946684800000000,"holders":[{"owner":"a","label":"pod-1",` +
+		`"until":"2000-01-01T01:00:01Z","token":946684800000000,"since":"2000-01-01T00:00:00Z"}],"updated":"2000-01-01T00:00:00Z"}`
+)
+
+func plant(t *testing.T, conn *zk.Conn, node, record string) {
+	_, err := conn.Multi(
+		&zk.CreateRequest{Path: node, Data: []byte(frozenChild + "\n" + record), Acl: open},
+		&zk.CreateRequest{Path: node + "/" + frozenChild, Acl: open},
+	)
+	require.NoError(t, err)
+}
+
+func TestStoredFormatIsFrozen(t *testing.T) {
+	conn := connect(t, sharedServer(t))
+	root := newRoot(t, conn, open)
+	store, node := newStore(t, conn, root, open), root+"/"+frozenKey
+	plant(t, conn, node, frozenRecord)
+	holders, _, err := store.Inspect(t.Context(), "jobs/Report")
+	require.NoError(t, err)
+	require.Len(t, holders, 1)
+	assert.Equal(t, "pod-1", holders[0].Holder)
+	assert.InDelta(t, time.Hour, holders[0].RetryIn, float64(time.Minute), "a lease counts from the node's last write")
+
+	require.NoError(t, store.Break(t.Context(), "jobs/Report", holders[0].Token))
+	data, _, err := conn.Get(node)
+	require.NoError(t, err)
+	version, record, _ := strings.Cut(string(data), "\n")
+	assert.Contains(t, record, `{"format":1,"name":"jobs/Report","highest":946684800000000,`)
+	children, _, err := conn.Children(node)
+	require.NoError(t, err)
+	assert.Equal(t, []string{version}, children)
+	assert.NotEqual(t, frozenChild, version)
+	children, _, err = conn.Children(root)
+	require.NoError(t, err)
+	assert.ElementsMatch(t, []string{"clock", frozenKey}, children)
+}
+
+func TestAnIdleNodeIsDeletedAndOthersAreLeftAlone(t *testing.T) {
+	conn := connect(t, sharedServer(t))
+	root := newRoot(t, conn, open)
+	plant(t, conn, root+"/other", "text")
+	plant(t, conn, root+"/"+frozenKey, `{"format":1,"name":"jobs/Report","highest":946684800000000,"updated":"2000-01-01T00:00:00Z"}`)
+	_, _, deleted, err := conn.ExistsW(root + "/" + frozenKey)
+	require.NoError(t, err)
+	store := newStore(t, conn, root, open)
+	require.NoError(t, guard.Do(t.Context(), newGuard(t, store).Name("new"), nothing))
+	select {
+	case e := <-deleted:
+		assert.Equal(t, zk.EventNodeDeleted, e.Type)
+	case <-time.After(time.Minute):
+		t.Fatal("the idle node stays")
+	}
+	assert.NoError(t, store.List(t.Context(), func(h guard.State) bool { return assert.Fail(t, "nothing is taken", h.Name) }))
+	exists, _, err := conn.Exists(root + "/other")
+	require.NoError(t, err)
+	assert.True(t, exists)
+}
+
+func TestEveryNodeGetsTheACL(t *testing.T) {
+	acl := append(zk.DigestACL(zk.PermAll, "shop", "secret"), zk.DigestACL(zk.PermAll, "shop", "rotated")...)
+	conn := login(t, "shop:secret")
+	root := newRoot(t, conn, acl)
+	for _, conn := range []*zk.Conn{conn, login(t, "shop:rotated")} {
+		require.NoError(t, guard.Do(t.Context(), newGuard(t, newStore(t, conn, root, acl)).Name("jobs", "Report"), nothing))
+	}
+	node := root + "/" + frozenKey
+	children, _, err := conn.Children(node)
+	require.NoError(t, err)
+	for _, path := range []string{root + "/clock", node, node + "/" + children[0]} {
+		got, _, err := conn.GetACL(path)
+		require.NoError(t, err)
+		assert.ElementsMatch(t, acl, got, path)
+	}
+}
+
+// The store never polls on a working watch, so only that can wake the waiter before the lease of an hour ends.
+func TestAWatchWakesAWaiterThatSendsNothingMeanwhile(t *testing.T) {
+	conn, wire := connect(t, sharedServer(t)), link.Start(t, sharedServer(t))
+	root := newRoot(t, conn, open)
+	holder, waiter := newStore(t, conn, root, open), newStore(t, connectFor(t, time.Minute, wire.Addr()), root, open)
+	l, err := holder.Acquire(t.Context(), request("report", time.Hour))
+	require.NoError(t, err)
+	wanted := request("report", time.Hour)
+	wanted.Queue = true
+	_, err = waiter.Acquire(t.Context(), wanted)
+	var held *guard.HeldError
+	require.ErrorAs(t, err, &held)
+	before, _, _ := wire.Counts()
+	select {
+	case <-held.Wake:
+		t.Fatal("the waiter was woken while the name was held")
+	case <-time.After(3 * time.Second):
+	}
+	after, _, _ := wire.Counts()
+	assert.LessOrEqual(t, after-before, int64(2), "the requests of the waiter: its watch, and perhaps the time")
+
+	require.NoError(t, holder.Release(t.Context(), l))
+	select {
+	case <-held.Wake:
+	case <-time.After(time.Minute):
+		t.Fatal("the waiter was not woken")
+	}
+}
+
+func TestALockOutlastsItsSession(t *testing.T) {
+	conn, gone := connect(t, sharedServer(t)), connect(t, sharedServer(t))
+	root := newRoot(t, conn, open)
+	_, err := newStore(t, gone, root, open).Acquire(t.Context(), request("report", time.Hour))
+	require.NoError(t, err)
+	gone.Close()
+	_, err = newStore(t, conn, root, open).Acquire(t.Context(), request("report", time.Hour))
+	assert.ErrorIs(t, err, guard.ErrHeld)
+}
+
+// Curator's InterProcessMutex is the same recipe as zk.NewLock.
+func TestTheUsualRecipeIsNotExcluded(t *testing.T) {
+	conn := connect(t, sharedServer(t))
+	root := newRoot(t, conn, open)
+	assert.NoError(t, guard.Do(t.Context(), newGuard(t, newStore(t, conn, root, open)).Name("report"), func(context.Context) error {
+		return zk.NewLock(conn, root+"/report", open).Lock()
+	}))
+}
+
+func TestAddressNamesTheServerAndTheRoot(t *testing.T) {
+	conn := connect(t, sharedServer(t))
+	root := newRoot(t, conn, open)
+	assert.Equal(t, fmt.Sprint(sharedServer(t), root), newStore(t, conn, root, open).Address())
+}
