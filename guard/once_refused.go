@@ -86,17 +86,17 @@ func (o *once) judgeUnrecorded(held State, h history) (skip, outdated bool) {
 	switch {
 	case held.Foreign || held.Value != "" || held.Token == 0 && !held.Rests:
 		return false, false
-	case held.RetryIn > o.period && (held.Rests || held.RetryIn > ttl): // A longer period has left it.
+	case held.RetryIn > o.period && (held.Rests || held.RetryIn > ttl+held.Skew): // A longer period has left it.
 		return known && age < o.coolDown, known && age >= o.coolDown && held.Rests
 	case held.Rests:
 		return !known || age < o.period, false
 	}
 	// A holder in this process reports its own end, which is 1 % before that at the store.
 	reaches := age+held.RetryIn >= o.coolDown-max(o.coolDown/50, 10*time.Millisecond)
-	extended, renewed := held.RetryIn > ttl+ttl/100, held.RetryIn > o.watched.left+ttl/20
+	extended, renewed := held.RetryIn > ttl+ttl/100+held.Skew, held.RetryIn > o.watched.left+ttl/20+held.Skew
 	if !known && !reaches { // A Saver reports the age of every lease that was extended.
 		return renewed || extended && !h.supported, false
 	}
-	outlived := time.Since(o.watched.end) > 2*time.Second // etcd counts in seconds, and ends leases late.
+	outlived := time.Since(o.watched.end) > 2*(time.Second+held.Skew) // etcd counts in seconds, and ends leases late.
 	return reaches && (extended || renewed || outlived), false
 }

@@ -24,15 +24,18 @@ type Backend interface {
 
 	// Put stores item.Data under item.Key if that still has item.Version, or is absent and the version
 	// is empty. It returns the new version. Otherwise it changes nothing and returns "" and no error.
+	// If the client library has sent the request again and the first copy may have won, prefer an error.
 	//
 	// A key never gets a version that it has had before, even after a deletion or with the same data.
 	Put(ctx context.Context, item Item) (version string, err error)
 
 	// Delete removes item.Key if it still has item.Version. Otherwise it does nothing, which is no error.
+	// Like Put, it must compare and change in one atomic step.
 	Delete(ctx context.Context, item Item) error
 
 	// List returns the Key, Version and Data of some items, in any order, and the cursor of the next ones.
 	// The first and last cursors are empty, and a page may be. About a hundred items make a good page.
+	// As in Get, a version and its data must come from one read.
 	// An item that is created or deleted between the first and the last page may be missing, and any
 	// item may be listed twice.
 	List(ctx context.Context, cursor string) (items []Item, next string, err error)
@@ -46,29 +49,29 @@ type Backend interface {
 type Item struct {
 	Key     string // 40 hexadecimal digits in lower case, unless [Keys] is set
 	Version string // any text; empty if the key is absent
-	Data    []byte // JSON, whose content belongs to this package
+	Data    []byte // JSON, whose content belongs to this package; it must come back byte for byte
 
 	// Now is the server's time at some moment during the request that returned the item. Setting it saves
 	// a call of [Backend.Now].
 	Now time.Time
 
 	// Written is the time of the item's last Put, on the clock of Now. It must lie between the call of
-	// that Put and the answer to this request. If it is set, a lease counts from then, and taking a free name
-	// needs a call of [Backend.Now] only once a minute. Set it for all items or for none.
+	// that Put and the answer to this request. If it is set, a lease counts from the write that granted
+	// it, so taking a free name needs a call of [Backend.Now] only once a minute. Set it for all items or none.
 	Written time.Time
 
-	// Foreign is set if another program's lock shares the item, and has replaced the holder in Data.
-	Foreign *Foreign
+	// Until replaces the end of the lease or cool-down in Data, on the clock of Now. It is for a backend
+	// whose clients share no exact clock, and which works out the end by itself; see [Describe].
+	Until time.Time
+
+	// Foreign is set if another program's lock shares the item and has written it last. The holder in Data is
+	// then void. That program holds the name as Holder up to Until, or has freed it if Until is zero.
+	Foreign bool
+	Holder  string
 
 	// Native is handed back to Put and Delete unchanged, as Get or List returned it. After a Put the Store
 	// may send the next one without a Get, with the new version and the same Native.
 	Native []byte
-}
-
-// Foreign is another program's hold on a name. The zero value means that it has freed the name.
-type Foreign struct {
-	Holder string    // shown as [guard.State.Holder]
-	Until  time.Time // on the clock of [Item.Now]
 }
 
 // Watcher is a [Backend] that reports changes. Otherwise waiters poll, up to ten times a second.
@@ -81,7 +84,7 @@ type Watcher interface {
 // Peeker is a [Backend] that has a cheaper read than Get, such as one from a replica. The Store uses it to
 // take a free name, where the Put shows whether the item was current.
 type Peeker interface {
-	// Peek is like Get, but may return an item as it was some time ago.
+	// Peek is like Get, but may return an item as it was some time ago. Its Item.Now is ignored.
 	Peek(ctx context.Context, key string) (Item, error)
 }
 

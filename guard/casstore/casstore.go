@@ -25,11 +25,12 @@ type Store struct {
 // Option changes a setting of [New].
 type Option func(*table)
 
-// Skew states how far two readings of [Backend.Now] can differ at one moment, between all clients and
-// servers. The default is 0, which suits one server with an exact clock. [New] refuses more than a minute.
+// Skew states how far the errors of two readings of [Backend.Now] can differ, between all clients and
+// servers. A clock that counts whole seconds adds one. The default is 0, which suits one server with an exact
+// clock. [New] refuses more than a minute.
 //
-// A dead holder's name stays taken for that much longer than its lease. A cool-down, a saved value and the
-// due time of a job are not adjusted, so they are as exact as the clocks really are.
+// This Store takes a dead holder's name that much later than its lease has ended. A cool-down, a saved value
+// and the due time of a job are not adjusted, so they are as exact as the clocks really are.
 func Skew(d time.Duration) Option { return func(t *table) { t.skew = d } }
 
 // Keys sets how a name becomes a key. The default is the first 40 hexadecimal digits of its SHA-256. A name

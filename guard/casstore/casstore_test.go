@@ -39,7 +39,7 @@ func TestNewRefusesBadSettings(t *testing.T) {
 const (
 	frozenKey  = "8bcd62162e06946d9d068fff28d08a4da5619294"
 	frozenData = `{"format":1,"name":"jobs/Report","highest":946684800000000,"holders":[{"owner":"a","label":"pod-1",` +
-		`"until":"2000-01-01T00:00:16Z","token":946684800000000,"since":"2000-01-01T00:00:00Z"}],"updated":"2000-01-01T00:00:00Z"}`
+		`"until":"2000-01-01T00:00:15Z","token":946684800000000,"since":"2000-01-01T00:00:00Z"}],"updated":"2000-01-01T00:00:00Z"}`
 )
 
 func TestStoredFormatIsFrozen(t *testing.T) {
@@ -62,6 +62,7 @@ func TestARecordThatCannotBeReadIsLeftAloneAndListedAsForeign(t *testing.T) {
 			store := open(t, client{server: s})
 			_, err := try(t, store, "jobs/Report")
 			require.ErrorIs(t, err, guard.ErrUnsupported)
+			require.ErrorContains(t, err, frozenKey)
 			assert.Zero(t, s.count()["Put"])
 			var listed []guard.State
 			require.NoError(t, store.List(t.Context(), func(h guard.State) bool { listed = append(listed, h); return true }))

@@ -10,7 +10,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/casstore"
-	"github.com/holdfast-go/holdfast/guard/job"
 )
 
 const skew = 5 * time.Second
@@ -68,35 +67,68 @@ func TestAWaiterGetsADeadHoldersNameAtTheEndOfTheMargin(t *testing.T) {
 	})
 }
 
-// RunDue takes a lease whose end moves for a living runner, and would then skip the run.
-func TestRunDueDoesNotTakeTheMarginForARenewal(t *testing.T) {
-	bubble(t, func(t *testing.T, s *server) {
-		died := make(chan struct{})
-		dying := client{server: s, before: func(string) error {
-			select {
-			case <-died:
-				return assert.AnError
-			default:
-				return nil
+// follower reads the time from a clock that is ahead of the one that dates the writes.
+type follower struct{ client }
+
+func (f follower) Now(ctx context.Context) (time.Time, error) {
+	now, err := f.client.Now(ctx)
+	return now.Add(skew), err
+}
+
+func TestWritesThatDoNotRenewALeaseLeaveItsEndAlone(t *testing.T) {
+	for _, b := range []func(*server) casstore.Backend{
+		func(s *server) casstore.Backend { return follower{client{server: s, dated: true}} },
+		func(s *server) casstore.Backend { return client{server: s, dated: true} },
+	} {
+		bubble(t, func(t *testing.T, s *server) {
+			store := open(t, b(s), casstore.Skew(skew))
+			l := acquire(t, store, "report")
+			for count := range int64(20) {
+				_, err := store.Save(t.Context(), l, guard.Saved{Value: "7", Version: guard.Version{Token: l.Token, Count: count + 1}, Keep: time.Hour})
+				require.NoError(t, err)
 			}
-		}}
-		name := func(b casstore.Backend) guard.Name {
-			return newGuard(t, open(t, b, casstore.Skew(30*time.Second)), guard.TTL(ttl)).Name("report")
-		}
-		_, err := job.RunDue(t.Context(), name(client{server: s}), job.Every(time.Hour), func(context.Context, time.Time) error { return nil })
-		require.NoError(t, err)
-		time.Sleep(time.Hour)
-		first := name(dying)
-		go job.RunDue(t.Context(), first, job.Every(time.Hour), func(ctx context.Context, _ time.Time) error {
-			close(died)
-			<-ctx.Done()
-			return ctx.Err()
+			assert.Equal(t, ttl, refused(t, store, "report").RetryIn)
 		})
-		<-died
-		runs := 0
-		_, err = job.RunDue(t.Context(), name(client{server: s}), job.Every(time.Hour), func(context.Context, time.Time) error { runs++; return nil })
-		require.NoError(t, err)
-		assert.Equal(t, 1, runs)
+	}
+}
+
+// dateHeader is the manual's recipe for a clock of whole seconds, on a machine whose own clock is off.
+type dateHeader struct {
+	client
+	off time.Duration
+}
+
+func (d dateHeader) Now(context.Context) (time.Time, error) {
+	date := time.Now().Truncate(time.Second)
+	return date.Add(min(max(time.Since(date)+d.off, 0), time.Second)), nil
+}
+
+func TestTwoSecondsCoverTheRecipeForWholeSeconds(t *testing.T) {
+	bubble(t, func(t *testing.T, s *server) {
+		slow := open(t, dateHeader{client{server: s}, -time.Hour}, casstore.Skew(2*time.Second))
+		fast := open(t, dateHeader{client{server: s}, time.Hour}, casstore.Skew(2*time.Second))
+		time.Sleep(999 * time.Millisecond)
+		acquire(t, slow, "report")
+		time.Sleep(ttl - time.Millisecond)
+		_ = refused(t, fast, "report")
+	})
+}
+
+// cache peeks at an item that has the time of an old read.
+type cache struct{ client }
+
+func (c cache) Peek(ctx context.Context, key string) (casstore.Item, error) {
+	item, err := c.Get(ctx, key)
+	item.Now = time.Now().Add(-time.Minute)
+	return item, err
+}
+
+func TestALeaseDoesNotCountFromTheTimeOfAPeek(t *testing.T) {
+	bubble(t, func(t *testing.T, s *server) {
+		store := open(t, cache{client{server: s}})
+		use(t, store, "report")
+		acquire(t, store, "report")
+		_ = refused(t, store, "report")
 	})
 }
 
@@ -134,7 +166,7 @@ func TestAWrongEstimateBreaksNeitherExclusionNorOrder(t *testing.T) {
 			assert.Greater(t, l.Token, before.Token)
 			time.Sleep(ttl - time.Millisecond)
 			_ = refused(t, rival, "report")
-			time.Sleep(time.Millisecond)
+			time.Sleep(time.Millisecond + max(-step, 0)) // A clock that is set back lengthens a lease.
 			assert.Greater(t, acquire(t, rival, "report").Token, l.Token)
 		})
 	}

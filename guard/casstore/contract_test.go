@@ -88,12 +88,21 @@ func (f flawed) Delete(ctx context.Context, item casstore.Item) error {
 	if f.flaw == "unconditional delete" {
 		item, _ = f.Get(ctx, item.Key)
 	}
+	if current, _ := f.Get(ctx, item.Key); f.flaw == "delete in two steps" && current.Version == item.Version {
+		time.Sleep(2 * time.Millisecond)
+		item, _ = f.Get(ctx, item.Key)
+	}
 	return f.replica.Delete(ctx, item)
 }
 
 func (f flawed) List(ctx context.Context, cursor string) (items []casstore.Item, next string, err error) {
 	if items, next, err = f.replica.List(ctx, cursor); f.flaw == "one page" {
 		next = ""
+	}
+	for i := 0; f.flaw == "list in two steps" && i < len(items); i++ {
+		time.Sleep(time.Millisecond)
+		current, _ := f.Get(ctx, items[i].Key)
+		items[i].Version = current.Version
 	}
 	return items, next, err
 }
@@ -134,14 +143,21 @@ func TestTheSuiteRefusesAWrongBackend(t *testing.T) {
 		{"stale reads", "reads_are", "a read is stale"},
 		{"clocks differ", "the_clock", "the clock is outside its stated skew of 200ms"},
 		{"whole seconds", "the_clock", "the clock is outside its stated skew of 200ms"},
-		{"written early", "the_clock", "as of Item.Written"},
+		{"written early", "the_clock", "a reading of Item.Written was"},
 		{"unconditional put", "Put_needs", "Put must refuse an old version"},
 		{"unconditional delete", "Delete_needs", "Delete must refuse an old version"},
 		{"one page", "List_finds", "List must return the key and version of each item"},
-		{"torn peeks", "Peek", "Peek returns the data that belongs to its version"},
+		{"delete in two steps", "Delete_is_atomic", "Delete must compare and remove in one step"},
+		{"list in two steps", "its_own_data", "List must return a version and its data from one read"},
+		{"torn peeks", "its_own_data", "Peek must return a version and its data from one read"},
 	} {
 		t.Run(tc.flaw, func(t *testing.T) {
-			child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+parent+"$/^methods$/"+tc.test)
+			t.Parallel()
+			tests := "^methods$/" + tc.test
+			if tc.flaw == "none" { // Its clocks differ within the skew, which the contract's tests of ages and cool-downs would notice.
+				tests = "^(methods|contract)$/^(the_clock|an_age|a_rest_outlives|versions|reads|Delete|a_version_comes)"
+			}
+			child := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.run=^"+parent+"$/"+tests)
 			child.Env = append(os.Environ(), variable+"="+tc.flaw)
 			out, err := child.CombinedOutput()
 			assert.Equal(t, tc.flaw != "none", err != nil, "whether the suite has failed:\n%s", out)

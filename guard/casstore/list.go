@@ -52,11 +52,11 @@ func (t *table) list(ctx context.Context, list lister, cursor string) (p page, e
 		at := notBefore(cmp.Or(item.Now, now), item.Written)
 		row, err := decode(item, item.Key)
 		if err != nil { // It shows as taken, and so is never deleted.
-			item.Foreign = &Foreign{Until: at.Add(1)}
+			item.Foreign, item.Holder, item.Until = true, "", at.Add(1)
 		} else if t.key(row.Name) != item.Key {
 			row.Name = item.Key
 		}
-		p.rows = append(p.rows, dated(row, item, at))
+		p.rows = append(p.rows, t.dated(row, item, at))
 	}
 	return p, nil
 }

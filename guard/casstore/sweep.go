@@ -14,6 +14,9 @@ const (
 	// firstSweep is how many items the first sweep of a process looks at. A short-lived process makes no
 	// other, and has to get past the records of jobs, which stay.
 	firstSweep = 16 * cas.SweepSize
+	heavyPage  = 256 << 10 // After a page of that many bytes it is no longer than the others.
+
+	maxFailures = 3 // A sweep passes over a few items that it may not delete, but does not try all in vain.
 )
 
 // resume is where the next sweep goes on in the list of all items.
@@ -72,6 +75,13 @@ func (r *resume) hurry() {
 func (r *resume) advance(p page, fromStart bool, err error) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	size := 0
+	for _, item := range p.items {
+		size += len(item.Data)
+	}
+	if size >= heavyPage {
+		r.owed = min(r.owed, cas.SweepSize)
+	}
 	if r.cursor, r.owed = p.next, r.owed-len(p.items); p.next == "" && fromStart {
 		r.owed = min(r.owed, 0)
 	}
@@ -81,9 +91,12 @@ func (r *resume) advance(p page, fromStart bool, err error) bool {
 
 func (t *table) sweepPage(ctx context.Context, cursor string, list lister) (page, error) {
 	p, err := run(ctx, &t.sweeps, func() (page, error) { return t.list(ctx, list, cursor) })
-	for i := 0; err == nil && i < len(p.rows); i++ {
-		if t.expired(ctx, p.rows[i]) {
-			err = t.delete(ctx, p.items[i])
+	for i, failures := 0, 0; i < len(p.rows) && failures < maxFailures; i++ {
+		if !t.expired(ctx, p.rows[i]) {
+			continue
+		}
+		if failed := t.delete(ctx, p.items[i]); failed != nil {
+			err, failures = failed, failures+1
 		}
 	}
 	return p, err

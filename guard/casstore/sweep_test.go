@@ -2,6 +2,7 @@ package casstore_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -74,6 +75,41 @@ func TestShortLivedProcessesGetPastTheItemsThatStay(t *testing.T) {
 		}
 		assert.Equal(t, 501, s.size())
 	})
+}
+
+func TestAFirstSweepFetchesLittleIfValuesAreLarge(t *testing.T) {
+	bubble(t, func(t *testing.T, s *server) {
+		store := open(t, client{server: s})
+		for i := range 200 {
+			l := acquire(t, store, fmt.Sprint("response", i))
+			l.Rest, l.Value = time.Hour, strings.Repeat("x", 8<<10)
+			require.NoError(t, store.Release(t.Context(), l))
+		}
+		s.count()
+		use(t, open(t, client{server: s}), "new")
+		assert.Equal(t, 2, s.count()["List"])
+	})
+}
+
+func TestASweepPassesOverAFewItemsThatItMayNotDelete(t *testing.T) {
+	for denied, want := range map[int]int{2: 10, 10: 3} {
+		bubble(t, func(t *testing.T, s *server) {
+			store := open(t, client{server: s})
+			for i := range 10 {
+				use(t, store, fmt.Sprint("order", i))
+			}
+			time.Sleep(11 * time.Minute)
+			tr := &trouble{method: "Delete", act: func() error {
+				if denied--; denied >= 0 {
+					return casstore.ErrSetup
+				}
+				return nil
+			}}
+			tr.on.Store(true)
+			use(t, open(t, client{server: s, before: tr.before}), "new")
+			assert.Equal(t, want, s.count()["Delete"])
+		})
+	}
 }
 
 func TestAFullServerIsSwept(t *testing.T) {

@@ -21,9 +21,18 @@ type table struct {
 
 	reads, creations, updates, lists, jobLists, sweeps, deletions, watches operation
 
-	clock  clock
-	resume resume
+	refusals storekit.Expiring[refusal] // by key
+	clock    clock
+	resume   resume
 }
+
+// refusal counts the writes that were refused in a row with one version. A read that shows another one ends the count.
+type refusal struct {
+	version string
+	times   int
+}
+
+const maxRefusals = 5
 
 // broken reports an answer that the contract of [Backend] rules out.
 func broken(what string) error {
@@ -39,13 +48,16 @@ func (t *table) read(ctx context.Context, name string) (cas.Row, error) {
 	if err != nil {
 		return row, err
 	}
+	if last, _ := t.refusals.Get(item.Key); last.version != item.Version {
+		t.refusals.Delete(item.Key)
+	}
 	now, err := t.timeOf(ctx, item)
-	return dated(row, item, now), err
+	return t.dated(row, item, now), err
 }
 
 // Peek estimates the time of a free row if the server dates its writes. The new lease then counts from its
-// own write, and its token is above the time of the previous one, so a wrong estimate breaks no guarantee.
-// The same goes for an absent row, since a creation grants nothing.
+// own write at the earliest, and its token is above the time of the previous one. So a wrong estimate
+// breaks no guarantee. The same goes for an absent row, since a creation grants nothing.
 func (t *table) Peek(ctx context.Context, name string) (cas.Row, error) {
 	return run(ctx, &t.reads, func() (cas.Row, error) {
 		get, timeOf := t.backend.Get, t.timeOf
@@ -54,7 +66,10 @@ func (t *table) Peek(ctx context.Context, name string) (cas.Row, error) {
 			get = peeker.Peek
 		}
 		row, item, err := t.fetch(ctx, name, get)
-		free := err == nil && len(row.Occupants()) == 0 && item.Foreign == nil && row.Saved == record.Saved{}
+		if stale {
+			item.Now = time.Time{}
+		}
+		free := err == nil && len(row.Occupants()) == 0 && !item.Foreign && row.Saved == record.Saved{}
 		switch {
 		case free && (item.Version == "" || !item.Written.IsZero()):
 			timeOf = t.roughTimeOf
@@ -64,22 +79,26 @@ func (t *table) Peek(ctx context.Context, name string) (cas.Row, error) {
 			return row, err
 		}
 		now, err := timeOf(ctx, item)
-		return dated(row, item, now), err
+		return t.dated(row, item, now), err
 	})
 }
 
 // fetch returns a row without its time.
 func (t *table) fetch(ctx context.Context, name string, get func(context.Context, string) (Item, error)) (cas.Row, Item, error) {
-	item, err := get(ctx, t.key(name))
-	switch {
+	key := t.key(name)
+	item, err := get(ctx, key)
+	switch item.Key = key; {
 	case err != nil:
 		return cas.Row{}, item, err
 	case item.Version == "" && len(item.Data) > 0:
 		return cas.Row{}, item, broken("an item has data but no version")
 	}
 	row, err := decode(item, name)
+	if err != nil {
+		return row, item, fmt.Errorf("%w; its key is %s", err, key)
+	}
 	row.Name = name // Somebody may have copied the item from another key.
-	return row, item, err
+	return row, item, nil
 }
 
 // decode returns the row of an item, without its time. After an error the row shows a foreign holder.
@@ -92,35 +111,68 @@ func decode(item Item, name string) (row cas.Row, err error) {
 	return row, err
 }
 
-// dated completes a row with the server's time, and puts the end of its lease or cool-down on that clock.
-func dated(row cas.Row, item Item, now time.Time) cas.Row {
-	row.Now = now
-	switch f := item.Foreign; {
-	case f != nil:
+// dated completes a row with the server's time, and adds the margin for the skew to its lease. The margin is
+// not stored, so processes with different settings agree on when a lease ends.
+func (t *table) dated(row cas.Row, item Item, now time.Time) cas.Row {
+	if row.Now = now; item.Foreign {
 		row.Holders, row.CoolDown, row.Value, row.Updated = nil, nil, "", now
-		if f.Holder != "" || !f.Until.IsZero() {
-			row.Holders = []*record.Holder{{Foreign: true, Party: record.Party{Label: f.Holder, Until: f.Until}}}
+		if !item.Until.IsZero() {
+			row.Holders = []*record.Holder{{Foreign: true, Party: record.Party{Label: item.Holder, Until: item.Until}}}
 		}
-	case !item.Written.IsZero():
-		for _, h := range row.Occupants() {
-			h.Until = item.Written.Add(h.Until.Sub(row.Updated)).Round(0).UTC()
+		return row
+	}
+	for _, h := range row.Occupants() {
+		switch {
+		case !item.Until.IsZero():
+			h.Until = item.Until.Round(0).UTC()
+		case h != row.CoolDown && h.Since.Equal(row.Updated) && item.Written.After(row.Updated): // The grant's time may be an estimate.
+			h.Until = h.Until.Add(item.Written.Sub(row.Updated))
+		}
+		if h != row.CoolDown {
+			h.Until = h.Until.Add(t.skew)
 		}
 	}
 	return row
 }
 
-func (t *table) Write(ctx context.Context, row cas.Row, data []byte) (string, error) {
+func (t *table) Write(ctx context.Context, row cas.Row, data []byte) (version string, err error) {
+	if t.skew > 0 && len(row.Holders) > 0 {
+		stored, holder := *row.Record, *row.Holders[0]
+		holder.Until, stored.Holders = holder.Until.Add(-t.skew), []*record.Holder{&holder}
+		if data, err = cas.Encode(&stored); err != nil {
+			return "", err
+		}
+	}
 	op := &t.updates
 	if row.Version == "" { // It may need a right of its own.
 		op = &t.creations
 	}
-	version, err := run(ctx, op, func() (string, error) {
-		return t.backend.Put(ctx, Item{Key: t.key(row.Name), Version: row.Version, Data: data, Native: row.Object})
+	version, err = run(ctx, op, func() (string, error) {
+		return t.put(ctx, Item{Key: t.key(row.Name), Version: row.Version, Data: data, Native: row.Object})
 	})
 	if errors.Is(err, ErrFull) {
 		t.resume.hurry()
 	}
 	return version, err
+}
+
+// put turns a conflict that never ends into an outage. Otherwise the request would repeat without a pause.
+func (t *table) put(ctx context.Context, item Item) (string, error) {
+	version, err := t.backend.Put(ctx, item)
+	if err != nil || version != "" {
+		t.refusals.Delete(item.Key)
+		return version, err
+	}
+	last, recent := t.refusals.Get(item.Key)
+	if !recent || last.version != item.Version {
+		last = refusal{version: item.Version}
+	}
+	last.times++
+	if t.refusals.Put(item.Key, last, time.Minute); last.times >= maxRefusals {
+		return "", fmt.Errorf("the server keeps refusing to replace the version that it returns for the key %s; "+
+			"somebody has changed that item, or the backend is wrong", item.Key)
+	}
+	return "", nil
 }
 
 // watchedTable is the [cas.Watcher].
@@ -142,7 +194,7 @@ func (t watchedTable) Watch(ctx context.Context, name string, each func(cas.Row)
 			if err = cmp.Or(damaged, err); err != nil {
 				stop(err)
 			} else if ctx.Err() == nil {
-				each(dated(row, item, now))
+				each(t.dated(row, item, now))
 			}
 		})
 	})

@@ -124,7 +124,7 @@ func (r *replica) alive(res result, watched *lease) bool {
 		return false
 	}
 	if watched.expiry.IsZero() || watched.token != held.Token {
-		*watched = lease{held.Token, time.Now().Add(held.RetryIn + 2*time.Second)} // etcd rounds to seconds.
+		*watched = lease{held.Token, time.Now().Add(held.RetryIn + held.Skew + 2*time.Second)} // etcd rounds to seconds.
 	}
 	return r.clock.local.Add(held.RetryIn).After(watched.expiry)
 }

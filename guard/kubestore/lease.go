@@ -89,16 +89,16 @@ func identity(record casstore.Summary) string {
 	return fmt.Sprintf("%s_holdfast_%d", record.Holder, record.Token)
 }
 
-// decode returns the item as if it were written now; see [dated]. If another program has written
+// decode returns an item without the end of its lease; see [dated]. If another program has written
 // the Lease, the summary describes its term, which has no token.
 func (l *lease) decode(now time.Time) (item casstore.Item, record casstore.Summary) {
-	item = casstore.Item{Key: l.Metadata.Name, Version: l.Metadata.ResourceVersion, Now: now, Written: now, Native: l.raw}
+	item = casstore.Item{Key: l.Metadata.Name, Version: l.Metadata.ResourceVersion, Now: now, Native: l.raw}
 	if text, ok := l.Metadata.Annotations[recordAnnotation]; ok {
 		item.Data = []byte(text)
 	}
 	record, err := casstore.Describe(item.Data)
 	if who := l.Spec.HolderIdentity; err == nil && who != identity(record) { // client-go keeps annotations when it takes over.
-		item.Foreign, record = &casstore.Foreign{Holder: who}, casstore.Summary{Updated: now}
+		item.Foreign, item.Holder, record = true, who, casstore.Summary{Updated: now}
 		if who != "" {
 			record.Until = now.Add(time.Duration(l.Spec.LeaseDurationSeconds) * time.Second)
 		}
@@ -109,8 +109,8 @@ func (l *lease) decode(now time.Time) (item casstore.Item, record casstore.Summa
 // dated completes an item that was written at least age ago. Only the distance of a lease's end from
 // its write counts, so the writer's clock does not matter.
 func dated(item casstore.Item, record casstore.Summary, age time.Duration) casstore.Item {
-	if item.Written = item.Now.Add(-age); item.Foreign != nil && item.Foreign.Holder != "" {
-		item.Foreign.Until = record.Until.Add(-age)
+	if !record.Until.IsZero() {
+		item.Until = item.Now.Add(record.Until.Sub(record.Updated) - age)
 	}
 	return item
 }

@@ -49,7 +49,7 @@ type Store struct {
 // New returns a Store on b. It sends nothing yet.
 func New(b Backend) *Store { return NewSkewed(b, 0) }
 
-// NewSkewed is New for a server whose clocks differ by up to margin. It stores each lease for that much longer.
+// NewSkewed is New for a server whose clocks differ by up to margin. Each lease in the rows of b lasts that much longer.
 func NewSkewed(b Backend, margin time.Duration) *Store {
 	s := &Store{backend: b, margin: margin, id: rand.Text()[:13], batches: map[string]*batch{}, written: map[string]Row{}, polls: make(chan struct{}, pollsAtOnce)}
 	s.poster, _ = b.(Poster)
@@ -104,7 +104,7 @@ func (s *Store) Acquire(ctx context.Context, q guard.Request) (guard.Lease, erro
 // recognize a renewal by a later end, so the end that they see must not move.
 func (s *Store) hideMargin(state *guard.State) {
 	if !state.Rests && !state.Foreign {
-		state.RetryIn = max(state.RetryIn-s.margin, 0)
+		state.RetryIn, state.Skew = max(state.RetryIn-s.margin, 0), s.margin
 	}
 }
 
