@@ -28,7 +28,7 @@ type BackendConfig struct {
 	Late time.Duration
 }
 
-// Backend tests a [casstore.Backend] on its server, in about half a minute of real time. It first calls
+// Backend tests a [casstore.Backend] on its server, in about 40 s if that is nearby. It first calls
 // the backend's own methods. If they are right, it runs [Run], [Verbs] and [Fleet] on a store made of it.
 //
 // It writes only random keys and deletes them afterwards, but the store also deletes other idle records
@@ -39,14 +39,20 @@ func Backend(t *testing.T, c BackendConfig) {
 	keys := &keySpace{salt: rand.Text(), used: map[string]bool{}}
 	janitor := c.New(t)
 	t.Cleanup(func() { keys.clean(t, janitor) })
-	if !t.Run("methods", func(t *testing.T) { backendMethods(t, c, keys) }) {
+	exact := true
+	if !t.Run("methods", func(t *testing.T) { backendMethods(t, c, keys, &exact) }) {
 		return
 	}
-	join := func(t *testing.T) guard.Store {
-		store, err := casstore.New(c.New(t), casstore.Skew(c.Skew), casstore.Keys(keys.of))
+	open := func(t *testing.T, b casstore.Backend) guard.Store {
+		store, err := casstore.New(b, casstore.Skew(c.Skew), casstore.Keys(keys.of))
 		require.NoError(t, err)
 		t.Cleanup(func() { assert.NoError(t, store.Close()) })
 		return store
+	}
+	join := func(t *testing.T) guard.Store { return open(t, c.New(t)) }
+	if !exact {
+		t.Log("the clock is within its skew, but the contract and the verbs measure cool-downs more exactly, so they use this machine's")
+		join = func(t *testing.T) guard.Store { return open(t, localClock{c.New(t)}) }
 	}
 	config := Config{
 		New: join, Join: func(t *testing.T, _ guard.Store) guard.Store { return join(t) },
@@ -60,7 +66,29 @@ func Backend(t *testing.T, c BackendConfig) {
 	})
 	t.Run("contract", func(t *testing.T) { Run(t, config) })
 	t.Run("verbs", func(t *testing.T) { Verbs(t, config) })
-	t.Run("fleet", func(t *testing.T) { Fleet(t, time.Second, join) })
+	t.Run("fleet", func(t *testing.T) { Fleet(t, time.Second, func(t *testing.T) guard.Store { return open(t, c.New(t)) }) })
+}
+
+// localClock replaces all times of a backend.
+type localClock struct{ casstore.Backend }
+
+func (localClock) Now(context.Context) (time.Time, error) { return time.Now(), nil }
+
+func (b localClock) Get(ctx context.Context, key string) (casstore.Item, error) {
+	item, err := b.Backend.Get(ctx, key)
+	return undated(item), err
+}
+
+func (b localClock) List(ctx context.Context, cursor string) ([]casstore.Item, string, error) {
+	items, next, err := b.Backend.List(ctx, cursor)
+	for i := range items {
+		items[i] = undated(items[i])
+	}
+	return items, next, err
+}
+
+func undated(item casstore.Item) casstore.Item {
+	return casstore.Item{Key: item.Key, Version: item.Version, Data: item.Data, Native: item.Native}
 }
 
 // keySpace makes keys in the default form that no other run of the suite uses.

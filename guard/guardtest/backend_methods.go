@@ -23,9 +23,10 @@ type trial struct {
 	key     string
 	clients []client
 	a, b    client // the first two of them
+	exact   *bool  // It becomes false if the clock is too far off for the bounds of the contract.
 }
 
-func backendMethods(t *testing.T, c BackendConfig, keys *keySpace) {
+func backendMethods(t *testing.T, c BackendConfig, keys *keySpace, exact *bool) {
 	for _, tc := range []struct {
 		name string
 		f    func(trial)
@@ -34,16 +35,17 @@ func backendMethods(t *testing.T, c BackendConfig, keys *keySpace) {
 		{"Put needs the current version", trial.compares},
 		{"one of several concurrent writers wins", trial.hasOneWinner},
 		{"Delete needs the current version", trial.deletes},
+		{"Delete is atomic", trial.deletesAtomically},
 		{"versions never repeat", trial.neverRepeats},
 		{"reads are never stale", trial.readsFresh},
 		{"List finds every item", trial.listsAll},
 		{"the clock stays within its skew", trial.keepsTime},
-		{"Peek returns a version with its own data", trial.peeks},
+		{"a version comes with its own data", trial.readsAtomically},
 		{"Watch reports changes", trial.watches},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			clients := []client{{t, c.New(t)}, {t, c.New(t)}, {t, c.New(t)}}
-			tc.f(trial{t, c, keys, keys.of(rand.Text()), clients, clients[0], clients[1]})
+			tc.f(trial{t, c, keys, keys.of(rand.Text()), clients, clients[0], clients[1], exact})
 		})
 	}
 }
@@ -104,6 +106,27 @@ func (s trial) deletes() {
 	s.b.delete(second)
 	assert.Empty(s, s.b.put(second, sample(0)), "Put with a version must not bring a deleted key back")
 	assert.Empty(s, s.a.get(s.key).Version, "a refused Put changes nothing")
+}
+
+// deletesAtomically sends a Put at some moment during a Delete of the same version.
+func (s trial) deletesAtomically() {
+	random, took := generator(0), time.Duration(0)
+	for i, start := 0, time.Now(); i < 20 || i < 500 && time.Since(start) < 2*time.Second; i++ {
+		item, delay := s.a.replace(s.key, sample(0)), below(random, took/2+1)
+		var version string
+		var err error
+		var writer sync.WaitGroup
+		writer.Go(func() {
+			time.Sleep(delay)
+			version, err = s.b.tryPut(item, sample(0))
+		})
+		sent := time.Now()
+		s.a.delete(item)
+		took = time.Since(sent)
+		writer.Wait()
+		require.NoError(s, err, "Put; a conflict is no error")
+		require.Equal(s, version, s.a.get(s.key).Version, "Delete must compare and remove in one step, or it can remove a lock that was just granted")
+	}
 }
 
 // neverRepeats writes the same data each time, so that a hash of it fails too.
@@ -186,18 +209,16 @@ func (s trial) keepsTime() {
 	origin := s.a.now()
 	require.False(s, origin.IsZero(), "Now returns no time")
 	// Some reading was at least ahead from the origin, and some reading at most behind.
-	ahead, behind := -time.Since(start), time.Duration(0)
+	ahead, behind, earliest, latest := -time.Since(start), time.Duration(0), "Now", "Now"
 	check := func(what string, read func() time.Time) {
 		sent := time.Since(start)
 		at := read()
-		if at.IsZero() {
-			return
+		if offset := at.Sub(origin) - time.Since(start); !at.IsZero() && offset > ahead {
+			ahead, latest = offset, what
 		}
-		answered := time.Since(start)
-		ahead, behind = max(ahead, at.Sub(origin)-answered), min(behind, at.Sub(origin)-sent)
-		allowed := s.config.Skew + 2*time.Millisecond + answered/1000 // for rounding and drift
-		require.LessOrEqual(s, ahead-behind, allowed, "the clock is outside its stated skew of %v: readings differ by %v, as of %s",
-			s.config.Skew, ahead-behind, what)
+		if offset := at.Sub(origin) - sent; !at.IsZero() && offset < behind {
+			behind, earliest = offset, what
+		}
 	}
 	dated := !s.a.replace(s.key, sample(0)).Written.IsZero()
 	for i := 0; i < 3*len(s.clients) || time.Since(start) < 2200*time.Millisecond; i++ {
@@ -211,21 +232,52 @@ func (s trial) keepsTime() {
 		})
 		time.Sleep(10 * time.Millisecond)
 	}
+	spread, rounding := ahead-behind, 2*time.Millisecond+time.Since(start)/1000
+	require.LessOrEqual(s, spread, s.config.Skew+rounding,
+		"the clock is outside its stated skew of %v: a reading of %s was %v behind one of %s",
+		s.config.Skew, earliest, spread.Round(time.Millisecond), latest)
+	*s.exact = spread < clockSlack/4 && origin.Sub(start).Abs() < 2*time.Second
 }
 
-func (s trial) peeks() {
-	peeker, ok := s.a.backend.(casstore.Peeker)
-	if !ok {
-		s.Skip("the backend is no casstore.Peeker")
+// readsAtomically reads in every way while another client writes.
+func (s trial) readsAtomically() {
+	reads := map[string]func() casstore.Item{
+		"Get":  func() casstore.Item { return s.a.get(s.key) },
+		"List": func() casstore.Item { return s.a.list()[s.key] },
 	}
-	history := map[string]string{"": ""}
-	for range 50 {
-		data := sample(0)
-		history[s.b.put(s.b.get(s.key), data)] = string(data)
-		got, err := limited(s.T, func(ctx context.Context) (casstore.Item, error) { return peeker.Peek(ctx, s.key) })
-		require.NoError(s, err, "Peek")
-		require.Contains(s, history, got.Version, "Peek returns a version that the key has had")
-		require.Equal(s, history[got.Version], string(got.Data), "Peek returns the data that belongs to its version")
+	if peeker, ok := s.a.backend.(casstore.Peeker); ok {
+		reads["Peek"] = func() casstore.Item {
+			item, err := limited(s.T, func(ctx context.Context) (casstore.Item, error) { return peeker.Peek(ctx, s.key) })
+			require.NoError(s, err, "Peek")
+			return item
+		}
+	}
+	item := s.b.replace(s.key, sample(0))
+	written, seen := map[string]string{"": "", item.Version: string(item.Data)}, map[string][]casstore.Item{}
+	ctx, stop := context.WithCancel(s.Context())
+	var writer sync.WaitGroup
+	finish := func() { stop(); writer.Wait() }
+	defer finish()
+	writer.Go(func() {
+		for ctx.Err() == nil {
+			data := sample(0)
+			version, err := s.b.tryPut(item, data)
+			if !assert.NoError(s, err, "Put") || !assert.NotEmpty(s, version, "Put must accept the version that the last Put returned") {
+				return
+			}
+			item.Version, written[version] = version, string(data)
+		}
+	})
+	for i, start := 0, time.Now(); i < 5 || i < 2000 && time.Since(start) < time.Second; i++ {
+		for method, read := range reads {
+			seen[method] = append(seen[method], read())
+		}
+	}
+	finish()
+	for method, items := range seen {
+		for _, got := range items {
+			require.Equal(s, written[got.Version], string(got.Data), "%s must return a version and its data from one read", method)
+		}
 	}
 }
 
@@ -263,7 +315,8 @@ func (s trial) watches() {
 	}
 	stop()
 	select {
-	case <-ended:
+	case err := <-ended:
+		assert.False(s, storekit.IsPanic(err), "%v", err)
 	case <-time.After(5*time.Second + s.config.Late):
 		assert.Fail(s, "Watch must return when its context ends")
 	}
