@@ -152,9 +152,10 @@ echo "from module zips:"
 mv modules/cache/download proxy
 rm -rf modules repository bin
 export GOPROXY=file://$work/proxy GONOPROXY=none GOSUMDB=off
-# etcdstore is first: with GONOPROXY set, go get misses a nested module if the same version of
-# its parent is already in the cache.
+# Each nested module needs an empty cache: with GONOPROXY set, go get misses it if the same version
+# of its parent is already there.
 try_store etcdstore "$etcdstore_version" etcd:0
+rm -rf modules
 try_store zkstore "$zkstore_version" zookeeper.address
 try_store redisstore "$main_version" redis.sock
 try_command "$main_version"

@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,17 +14,14 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/casstore"
 )
 
 const (
 	clockNode = "clock"
-	pageSize  = 64
+	pageSize  = 32
 	keySize   = 40
-
-	// orphan stands for the version of a node that does not have exactly one child, and so cannot be written.
-	orphan = "?"
+	largeNode = 4 << 10
 )
 
 var isKey = regexp.MustCompile(`^[0-9a-f]{40}$`)
@@ -50,14 +46,12 @@ func (b *backend) Get(ctx context.Context, key string) (casstore.Item, error) {
 		return casstore.Item{}, err
 	}
 	item, err := b.read(key)
-	if item.Now = now; item.Version == orphan {
-		err = fmt.Errorf("%w: zkstore: somebody has changed the node %s or deleted its child; delete the node", guard.ErrUnsupported, b.path(key))
-	}
+	item.Now = now
 	return item, err
 }
 
 func (b *backend) Peek(ctx context.Context, key string) (casstore.Item, error) {
-	if err := b.awaitSession(ctx); err != nil {
+	if err := awaitSession(ctx, b.conn); err != nil {
 		return casstore.Item{}, err
 	}
 	return b.read(key)
@@ -68,13 +62,18 @@ func (b *backend) read(key string) (casstore.Item, error) {
 	return toItem(key, data, stat), b.explain(except(err, zk.ErrNoNode), key)
 }
 
+// unreadable is an item that the Store reports and leaves alone.
+func unreadable(key string) casstore.Item {
+	return casstore.Item{Key: key, Version: "?", Data: []byte{}}
+}
+
 func toItem(key string, data []byte, stat *zk.Stat) casstore.Item {
 	if stat == nil || stat.Czxid == 0 {
 		return casstore.Item{}
 	}
 	version, record, ok := bytes.Cut(data, []byte("\n"))
-	if !ok || stat.NumChildren != 1 {
-		version, record = []byte(orphan), []byte{}
+	if !ok || len(version) == 0 {
+		return unreadable(key)
 	}
 	return casstore.Item{Key: key, Version: string(version), Data: record, Written: time.UnixMilli(stat.Mtime)}
 }
@@ -113,9 +112,19 @@ func (b *backend) List(ctx context.Context, cursor string) (items []casstore.Ite
 	}
 	n := min(len(cursor)/keySize, pageSize)
 	items, errs := make([]casstore.Item, n), make([]error, n)
-	var reads sync.WaitGroup // They share one round trip.
+	var reads sync.WaitGroup
+	var large sync.Mutex // Renewals share the connection, and would have to wait for all that is on its way.
 	for i := range n {
-		reads.Go(func() { items[i], errs[i] = b.read(cursor[i*keySize:][:keySize]) })
+		reads.Go(func() {
+			key := cursor[i*keySize:][:keySize]
+			if _, stat, err := b.conn.Exists(b.path(key)); err == nil && stat.DataLength > largeNode {
+				large.Lock()
+				defer large.Unlock()
+			}
+			if items[i], errs[i] = b.read(key); errors.Is(errs[i], zk.ErrNoAuth) {
+				items[i], errs[i] = unreadable(key), nil
+			}
+		})
 	}
 	reads.Wait()
 	return slices.DeleteFunc(items, func(item casstore.Item) bool { return item.Version == "" }), cursor[n*keySize:], cmp.Or(errs...)
@@ -123,7 +132,7 @@ func (b *backend) List(ctx context.Context, cursor string) (items []casstore.Ite
 
 // Now is a write, because ZooKeeper tells the time only as that of a change.
 func (b *backend) Now(ctx context.Context) (time.Time, error) {
-	if err := b.awaitSession(ctx); err != nil {
+	if err := awaitSession(ctx, b.conn); err != nil {
 		return time.Time{}, err
 	}
 	stat, err := b.conn.Set(b.path(clockNode), nil, -1)

@@ -86,20 +86,36 @@ func TestAReadOnlyServerIsNamedAndIsAnOutage(t *testing.T) {
 }
 
 func TestAChangedNodeIsNamedAndLeftAlone(t *testing.T) {
-	for _, change := range []func(conn *zk.Conn, node, child string) error{
-		func(conn *zk.Conn, _, child string) error { return conn.Delete(child, -1) },
-		func(conn *zk.Conn, node, _ string) error { _, err := conn.Set(node, []byte("text"), -1); return err },
+	set := func(data string) func(conn *zk.Conn, node, child string) error {
+		return func(conn *zk.Conn, node, _ string) error { _, err := conn.Set(node, []byte(data), -1); return err }
+	}
+	for _, tc := range []struct {
+		change func(conn *zk.Conn, node, child string) error
+		want   error
+	}{
+		{func(conn *zk.Conn, _, child string) error { return conn.Delete(child, -1) }, guard.ErrUnavailable},
+		{set("old\n" + `{"format":1}`), guard.ErrUnavailable},
+		{set("text"), guard.ErrUnsupported},
+		{set("\n" + `{"format":1}`), guard.ErrUnsupported},
+		{set("old\n{"), guard.ErrUnsupported},
 	} {
 		conn := connect(t, sharedServer(t))
 		root := newRoot(t, conn, open)
 		store, node := newStore(t, conn, root, open), root+"/"+frozenKey
-		name := newGuard(t, store).Name("jobs", "Report")
-		require.NoError(t, guard.Do(t.Context(), name, nothing))
+		require.NoError(t, guard.Do(t.Context(), newGuard(t, store).Name("jobs", "Report"), nothing))
 		children, _, err := conn.Children(node)
 		require.NoError(t, err)
-		require.NoError(t, change(conn, node, node+"/"+children[0]))
-		err = guard.Do(t.Context(), name, nothing)
-		require.ErrorIs(t, err, guard.ErrUnsupported)
-		assert.ErrorContains(t, err, "somebody has changed the node "+node)
+		require.NoError(t, tc.change(conn, node, node+"/"+children[0]))
+		_, err = store.Acquire(t.Context(), request("jobs/Report", time.Hour))
+		require.ErrorIs(t, err, tc.want)
+		assert.ErrorContains(t, err, frozenKey)
 	}
+}
+
+func TestAClosedConnectionIsNamed(t *testing.T) {
+	conn := connect(t, sharedServer(t))
+	store := newStore(t, conn, newRoot(t, conn, open), open)
+	conn.Close()
+	require.Eventually(t, func() bool { return conn.State() == zk.StateDisconnected }, time.Minute, time.Millisecond)
+	final(t, store, "the connection has been closed")
 }

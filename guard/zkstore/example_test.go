@@ -3,6 +3,7 @@ package zkstore_test
 import (
 	"context"
 	"log"
+	"net"
 	"os"
 	"time"
 
@@ -19,7 +20,8 @@ func ExampleNew() {
 }
 
 func sendReport(ctx context.Context, password string, send func(context.Context) error) error {
-	conn, _, err := zk.Connect([]string{"zk1:2181", "zk2:2181", "zk3:2181"}, 10*time.Second)
+	servers := []string{"zk1:2181", "zk2:2181", "zk3:2181"}
+	conn, _, err := zk.Connect(servers, 10*time.Second, zk.WithDialer(zkstore.LimitHandshake(net.DialTimeout)))
 	if err != nil {
 		return err
 	}

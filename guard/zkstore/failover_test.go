@@ -2,14 +2,17 @@ package zkstore_test
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/go-zookeeper/zk"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 	"github.com/holdfast-go/holdfast/internal/testenv/zookeeper"
 )
@@ -51,6 +54,56 @@ func TestALockOutlastsTheLeader(t *testing.T) {
 		require.NoError(t, err)
 		leader.Kill()
 	}, addresses...)
+}
+
+// inTurn names servers in a fixed order.
+type inTurn struct {
+	servers []string
+	asked   int
+}
+
+func (*inTurn) Init([]string) error { return nil }
+func (*inTurn) Connected()          {}
+func (p *inTurn) Len() int          { return len(p.servers) }
+
+func (p *inTurn) Next() (server string, retryStart bool) {
+	p.asked++
+	return p.servers[(p.asked-1)%len(p.servers)], false
+}
+
+// Without LimitHandshake the client would wait for 100 s.
+func TestTheClientLeavesAServerThatAcceptsItAndSaysNothing(t *testing.T) {
+	silent := link.Start(t, sharedServer(t))
+	silent.Stall()
+	servers := []string{silent.Addr(), sharedServer(t)}
+	conn, _, err := zk.Connect(servers, 15*time.Second, quiet, limited, zk.WithHostProvider(&inTurn{servers: servers}))
+	require.NoError(t, err)
+	t.Cleanup(conn.Close)
+	store := newStore(t, conn, newRoot(t, connect(t, sharedServer(t)), open), open)
+	assert.NoError(t, guard.Do(t.Context(), newGuard(t, store).Name("report").Wait(time.Minute), nothing))
+}
+
+// The TTL is the manual's: twice the session timeout and the 5 s of syncLimit.
+func TestHoldersOutlastAFrozenLeader(t *testing.T) {
+	const session, ttl = 4 * time.Second, 18 * time.Second
+	members, addresses := useEnsemble(t)
+	leader, err := members.Leader()
+	require.NoError(t, err)
+	root := newRoot(t, connect(t, addresses...), open)
+	var held []*guard.Lock
+	for i := range 9 {
+		locks := newGuard(t, newStore(t, connectFor(t, session, addresses...), root, open), guard.TTL(ttl))
+		lock, err := guard.Acquire(t.Context(), locks.Name(fmt.Sprint(i)))
+		require.NoError(t, err)
+		held = append(held, lock)
+	}
+	time.Sleep(ttl / 3 * 9 / 10) // The worst moment is just before a renewal.
+	require.NoError(t, leader.Freeze())
+	time.Sleep(ttl) // Only a renewal after the election lets a lease last that long.
+	for _, lock := range held {
+		assert.NoError(t, context.Cause(lock.Context()))
+		assert.NoError(t, lock.Release())
+	}
 }
 
 // Until it notices that its followers are gone, a leader answers reads and syncs from data that may be old.

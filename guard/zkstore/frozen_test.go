@@ -24,10 +24,10 @@ const holderEnv = "HOLDFAST_ZKSTORE_HOLDER"
 
 // holdUntilLost is the child process. It reports its token, whether it was told of the loss, and its next token.
 func holdUntilLost(t *testing.T, address, root string) {
-	conn, out := connectFor(t, time.Second, address), json.NewEncoder(os.Stdout)
+	conn, out := connectFor(t, 4*time.Second, address), json.NewEncoder(os.Stdout)
 	_, err := conn.Create(root+"/session", nil, zk.FlagEphemeral, open)
 	require.NoError(t, err)
-	name := newGuard(t, newStore(t, conn, root, open), guard.TTL(3*time.Second)).Name("report")
+	name := newGuard(t, newStore(t, conn, root, open), guard.TTL(6*time.Second)).Name("report")
 	err = guard.Do(t.Context(), name, func(ctx context.Context) error {
 		require.NoError(t, out.Encode(fence.From(ctx)))
 		<-ctx.Done()

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"io"
 	"log"
+	"net"
 	"sync"
 	"testing"
 	"time"
@@ -20,8 +21,9 @@ import (
 )
 
 var (
-	open  = zk.WorldACL(zk.PermAll)
-	quiet = zk.WithLogger(log.New(io.Discard, "", 0))
+	open    = zk.WorldACL(zk.PermAll)
+	quiet   = zk.WithLogger(log.New(io.Discard, "", 0))
+	limited = zk.WithDialer(zkstore.LimitHandshake(net.DialTimeout))
 
 	// shared serves the tests that do not disturb their server. It ends with the process.
 	shared = sync.OnceValues(func() (*proc.Server, error) { return proc.Start(zookeeper.Spec()) })
@@ -38,7 +40,7 @@ func connect(t testing.TB, addresses ...string) *zk.Conn {
 }
 
 func connectFor(t testing.TB, session time.Duration, addresses ...string) *zk.Conn {
-	conn, _, err := zk.Connect(addresses, session, quiet)
+	conn, _, err := zk.Connect(addresses, session, quiet, limited)
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
 	return conn
@@ -58,7 +60,7 @@ func newStore(t testing.TB, conn *zk.Conn, root string, acl []zk.ACL, opts ...zk
 }
 
 func newGuard(t testing.TB, store guard.Store, opts ...guard.Option) *guard.Guard {
-	locks, err := guard.New(store, opts...)
+	locks, err := guard.New(store, append(opts, guard.ReleaseWithin(time.Minute))...) // Tests look at the nodes after a call.
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = locks.Close(context.Background()) })
 	return locks

@@ -20,7 +20,7 @@ const (
 	frozenKey    = "8bcd62162e06946d9d068fff28d08a4da5619294"
 	frozenChild  = "AAAAAAAAAAAAAAAAAAAAAAAAAA"
 	frozenRecord = `{"format":1,"name":"jobs/Report","highest":946684800000000,"holders":[{"owner":"a","label":"pod-1",` +
-		`"until":"2000-01-01T01:00:01Z","token":946684800000000,"since":"2000-01-01T00:00:00Z"}],"updated":"2000-01-01T00:00:00Z"}`
+		`"until":"2000-01-01T01:00:00Z","token":946684800000000,"since":"2000-01-01T00:00:00Z"}],"updated":"2000-01-01T00:00:00Z"}`
 )
 
 func plant(t *testing.T, conn *zk.Conn, node, record string) {
@@ -60,6 +60,9 @@ func TestAnIdleNodeIsDeletedAndOthersAreLeftAlone(t *testing.T) {
 	conn := connect(t, sharedServer(t))
 	root := newRoot(t, conn, open)
 	plant(t, conn, root+"/other", "text")
+	hidden := strings.Repeat("0", len(frozenKey))
+	_, err := conn.Create(root+"/"+hidden, nil, zk.FlagPersistent, zk.DigestACL(zk.PermAll, "other", "secret"))
+	require.NoError(t, err)
 	plant(t, conn, root+"/"+frozenKey, `{"format":1,"name":"jobs/Report","highest":946684800000000,"updated":"2000-01-01T00:00:00Z"}`)
 	_, _, deleted, err := conn.ExistsW(root + "/" + frozenKey)
 	require.NoError(t, err)
@@ -71,10 +74,38 @@ func TestAnIdleNodeIsDeletedAndOthersAreLeftAlone(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("the idle node stays")
 	}
-	assert.NoError(t, store.List(t.Context(), func(h guard.State) bool { return assert.Fail(t, "nothing is taken", h.Name) }))
+	foreign := map[string]bool{}
+	require.NoError(t, store.List(t.Context(), func(h guard.State) bool { foreign[h.Name] = h.Foreign; return true }))
+	assert.Equal(t, map[string]bool{hidden: true}, foreign)
 	exists, _, err := conn.Exists(root + "/other")
 	require.NoError(t, err)
 	assert.True(t, exists)
+}
+
+// The server answers a connection in order, so a request waits for all that a list has asked for before it.
+func TestAListOfLargeValuesHoldsUpNoOtherRequest(t *testing.T) {
+	const large = 100 << 10
+	conn, wire := connect(t, sharedServer(t)), link.Start(t, sharedServer(t))
+	root := newRoot(t, conn, open)
+	for i := range 32 {
+		plant(t, conn, fmt.Sprintf("%s/%040x", root, i), strings.Repeat("x", large))
+	}
+	wire.Throttle(1 << 20)
+	slow := connect(t, wire.Addr())
+	store, listed := newStore(t, slow, root, open), make(chan error, 1)
+	go func() { listed <- store.List(t.Context(), func(guard.State) bool { return true }) }()
+	received := func() int64 { _, _, n := wire.Counts(); return n }
+	require.Eventually(t, func() bool { return received() > large }, time.Minute, time.Millisecond)
+	before := received()
+	_, _, err := slow.Exists(root)
+	require.NoError(t, err)
+	assert.Less(t, received()-before, int64(8*large), "the bytes that the server sent meanwhile")
+	select {
+	case <-listed:
+		t.Error("the request waited for the whole list")
+	default:
+		assert.NoError(t, <-listed)
+	}
 }
 
 func TestEveryNodeGetsTheACL(t *testing.T) {
@@ -107,10 +138,12 @@ func TestAWatchWakesAWaiterThatSendsNothingMeanwhile(t *testing.T) {
 	var held *guard.HeldError
 	require.ErrorAs(t, err, &held)
 	before, _, _ := wire.Counts()
-	select {
-	case <-held.Wake:
-		t.Fatal("the waiter was woken while the name was held")
-	case <-time.After(3 * time.Second):
+	for quiet := time.After(3 * time.Second); quiet != nil; { // A store that polls would do so in this time.
+		select {
+		case <-held.Wake: // After a slow refusal the store corrects the time left.
+		case <-quiet:
+			quiet = nil
+		}
 	}
 	after, _, _ := wire.Counts()
 	assert.LessOrEqual(t, after-before, int64(2), "the requests of the waiter: its watch, and perhaps the time")

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log"
 	randv2 "math/rand/v2"
+	"net"
 	"testing"
 	"time"
 
@@ -71,7 +72,7 @@ func (e *ensemble) Freeze() (err error) {
 func (e *ensemble) Thaw() error { return e.frozen.Thaw() }
 
 func connectZooKeeper(t testing.TB, addresses ...string) (*zk.Conn, error) {
-	conn, _, err := zk.Connect(addresses, zkSession, zk.WithLogger(log.New(io.Discard, "", 0)))
+	conn, _, err := zk.Connect(addresses, zkSession, zk.WithDialer(zkstore.LimitHandshake(net.DialTimeout)), zk.WithLogger(log.New(io.Discard, "", 0)))
 	if err == nil {
 		t.Cleanup(conn.Close)
 	}
