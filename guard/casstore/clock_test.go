@@ -159,9 +159,8 @@ func TestAWrongEstimateBreaksNeitherExclusionNorOrder(t *testing.T) {
 	for _, step := range []time.Duration{time.Hour, -time.Hour} {
 		bubble(t, func(t *testing.T, s *server) {
 			holder, rival := open(t, client{server: s, dated: true}), open(t, client{server: s, dated: true})
-			use(t, holder, "report")
+			before := use(t, holder, "report")
 			s.locked(func() { s.step = step })
-			before := use(t, rival, "report")
 			l := acquire(t, holder, "report")
 			assert.Greater(t, l.Token, before.Token)
 			time.Sleep(ttl - time.Millisecond)
@@ -170,6 +169,19 @@ func TestAWrongEstimateBreaksNeitherExclusionNorOrder(t *testing.T) {
 			assert.Greater(t, acquire(t, rival, "report").Token, l.Token)
 		})
 	}
+}
+
+// The name's earlier record was deleted, so only the time keeps its tokens in order.
+func TestATokenIsNotBelowTheTimeOfTheLastWrite(t *testing.T) {
+	bubble(t, func(t *testing.T, s *server) {
+		paused, other := open(t, client{server: s, dated: true}), open(t, client{server: s, dated: true})
+		use(t, paused, "warm-up")
+		s.locked(func() { s.step = time.Hour })
+		before := use(t, other, "report")
+		s.locked(func() { s.step, s.items = 2*time.Hour, map[string]casstore.Item{} })
+		_ = other.Release(t.Context(), guard.Lease{Request: guard.Request{Name: "report", Owner: "gone"}}) // It creates a new record.
+		assert.Greater(t, acquire(t, paused, "report").Token, before.Token)
+	})
 }
 
 func TestAnEstimateNeverEndsALease(t *testing.T) {
