@@ -56,8 +56,8 @@ type Item struct {
 	Now time.Time
 
 	// Written is the time of the item's last Put, on the clock of Now. It must lie between the call of
-	// that Put and the answer to this request. If it is set, a lease counts from the write that granted
-	// it, so taking a free name needs a call of [Backend.Now] only once a minute. Set it for all items or none.
+	// that Put and its answer, and never change for a version. If it is set, a lease counts from the write that
+	// granted it, so taking a free name needs a call of [Backend.Now] only once a minute. Set it for all items or none.
 	Written time.Time
 
 	// Until replaces the end of the lease or cool-down in Data, on the clock of Now. It is for a backend
@@ -66,6 +66,7 @@ type Item struct {
 
 	// Foreign is set if another program's lock shares the item and has written it last. The holder in Data is
 	// then void. That program holds the name as Holder up to Until, or has freed it if Until is zero.
+	// It must leave Data as it was, for the tokens and saved values. The Store deletes no such item.
 	Foreign bool
 	Holder  string
 
@@ -91,7 +92,7 @@ type Peeker interface {
 // Index is a [Backend] whose server can select items by their [Summary]. Otherwise the Store lists all items.
 type Index interface {
 	// ListExpired returns up to 64 items whose Summary.Expires has passed. The Store deletes no others,
-	// and checks each of these itself.
+	// and checks each of these itself. Leave out foreign items, which would come up again each time.
 	ListExpired(ctx context.Context) ([]Item, error)
 
 	// ListJobs is like List, but may leave out the items whose Summary.Job is false.

@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
 )
 
-// maxSkew stays well below keepIdle, so that tokens rise after a record has been deleted.
-const maxSkew = time.Minute
+// maxSkew stays well below the time for which OncePer and job.RunDue wait out a dead holder.
+const maxSkew = 10 * time.Second
 
 type locks = cas.Store
 
@@ -27,7 +27,7 @@ type Option func(*table)
 
 // Skew states how far the errors of two readings of [Backend.Now] can differ, between all clients and
 // servers. A clock that counts whole seconds adds one. The default is 0, which suits one server with an exact
-// clock. [New] refuses more than a minute.
+// clock. [New] refuses more than 10 s.
 //
 // This Store takes a dead holder's name that much later than its lease has ended. A cool-down, a saved value
 // and the due time of a job are not adjusted, so they are as exact as the clocks really are.

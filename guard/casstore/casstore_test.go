@@ -28,11 +28,11 @@ func TestNewRefusesBadSettings(t *testing.T) {
 	b := client{server: newServer()}
 	_, err := casstore.New(nil)
 	require.ErrorIs(t, err, guard.ErrInvalid)
-	for _, opt := range []casstore.Option{casstore.Skew(-1), casstore.Skew(time.Minute + 1), casstore.Keys(nil)} {
+	for _, opt := range []casstore.Option{casstore.Skew(-1), casstore.Skew(10*time.Second + 1), casstore.Keys(nil)} {
 		_, err := casstore.New(b, opt)
 		require.ErrorIs(t, err, guard.ErrInvalid)
 	}
-	open(t, b, casstore.Skew(time.Minute), nil)
+	open(t, b, casstore.Skew(10*time.Second), nil)
 }
 
 // Servers hold items like this one, so never edit it. Package cas freezes the rest of the record.

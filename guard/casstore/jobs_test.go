@@ -55,7 +55,7 @@ func startRunner(t *testing.T, s *server, skew time.Duration, dies bool) {
 
 func TestRunDueRepeatsTheRunOfADeadRunner(t *testing.T) {
 	silenceLog(t)
-	for _, tc := range []struct{ skew, apart time.Duration }{{30 * time.Second, 0}, {3 * time.Second, 3 * time.Second}} {
+	for _, tc := range []struct{ skew, apart time.Duration }{{10 * time.Second, 0}, {3 * time.Second, 3 * time.Second}} {
 		for late := time.Duration(0); late < 1400*time.Millisecond; late += 350 * time.Millisecond {
 			bubble(t, func(t *testing.T, s *server) {
 				startRunner(t, s, tc.skew, true)
@@ -78,6 +78,22 @@ func TestRunDueRecognizesALivingRunnerThatHasAnotherSkew(t *testing.T) {
 			ran, err := runDue(ctx, nameOn(t, client{server: s}, skews[1]), nothing)
 			require.NoError(t, err)
 			assert.False(t, ran)
+		})
+	}
+}
+
+func TestJobsWaitOutTheLongestMargin(t *testing.T) {
+	for _, run := range []func(context.Context, guard.Name, func(context.Context) error) (bool, error){
+		runDue,
+		func(ctx context.Context, n guard.Name, work func(context.Context) error) (bool, error) {
+			return guard.OncePer(ctx, n, time.Hour, work)
+		},
+	} {
+		bubble(t, func(t *testing.T, s *server) {
+			acquire(t, open(t, client{server: s}), "report")
+			ran, err := run(t.Context(), nameOn(t, client{server: s}, 10*time.Second), nothing)
+			require.NoError(t, err)
+			assert.True(t, ran)
 		})
 	}
 }

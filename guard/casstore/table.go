@@ -26,14 +26,6 @@ type table struct {
 	resume   resume
 }
 
-// refusal counts the writes that were refused in a row with one version. A read that shows another one ends the count.
-type refusal struct {
-	version string
-	times   int
-}
-
-const maxRefusals = 5
-
 // broken reports an answer that the contract of [Backend] rules out.
 func broken(what string) error {
 	return fmt.Errorf("%w: casstore: %s; test the backend with guardtest.Backend", guard.ErrUnsupported, what)
@@ -44,12 +36,9 @@ func (t *table) Read(ctx context.Context, name string) (cas.Row, error) {
 }
 
 func (t *table) read(ctx context.Context, name string) (cas.Row, error) {
-	row, item, err := t.fetch(ctx, name, t.backend.Get)
+	row, item, err := t.fetch(ctx, name, t.get)
 	if err != nil {
 		return row, err
-	}
-	if last, _ := t.refusals.Get(item.Key); last.version != item.Version {
-		t.refusals.Delete(item.Key)
 	}
 	now, err := t.timeOf(ctx, item)
 	return t.dated(row, item, now), err
@@ -66,7 +55,7 @@ func (t *table) Peek(ctx context.Context, name string) (cas.Row, error) {
 			get = peeker.Peek
 		}
 		row, item, err := t.fetch(ctx, name, get)
-		if stale {
+		if row.Stale = stale; stale {
 			item.Now = time.Time{}
 		}
 		free := err == nil && len(row.Occupants()) == 0 && !item.Foreign && row.Saved == record.Saved{}
@@ -117,9 +106,8 @@ func (t *table) dated(row cas.Row, item Item, now time.Time) cas.Row {
 	if row.Now = now; item.Foreign {
 		row.Holders, row.CoolDown, row.Value, row.Updated = nil, nil, "", now
 		if !item.Until.IsZero() {
-			row.Holders = []*record.Holder{{Foreign: true, Party: record.Party{Label: item.Holder, Until: item.Until}}}
+			row.Holders = []*record.Holder{{Foreign: true, Party: record.Party{Label: item.Holder}}}
 		}
-		return row
 	}
 	for _, h := range row.Occupants() {
 		switch {
@@ -148,31 +136,13 @@ func (t *table) Write(ctx context.Context, row cas.Row, data []byte) (version st
 		op = &t.creations
 	}
 	version, err = run(ctx, op, func() (string, error) {
-		return t.put(ctx, Item{Key: t.key(row.Name), Version: row.Version, Data: data, Native: row.Object})
+		item := Item{Key: t.key(row.Name), Version: row.Version, Data: data, Native: row.Object}
+		return t.put(ctx, item, row.Version != "" && len(row.Holders) == 0)
 	})
 	if errors.Is(err, ErrFull) {
 		t.resume.hurry()
 	}
 	return version, err
-}
-
-// put turns a conflict that never ends into an outage. Otherwise the request would repeat without a pause.
-func (t *table) put(ctx context.Context, item Item) (string, error) {
-	version, err := t.backend.Put(ctx, item)
-	if err != nil || version != "" {
-		t.refusals.Delete(item.Key)
-		return version, err
-	}
-	last, recent := t.refusals.Get(item.Key)
-	if !recent || last.version != item.Version {
-		last = refusal{version: item.Version}
-	}
-	last.times++
-	if t.refusals.Put(item.Key, last, time.Minute); last.times >= maxRefusals {
-		return "", fmt.Errorf("the server keeps refusing to replace the version that it returns for the key %s; "+
-			"somebody has changed that item, or the backend is wrong", item.Key)
-	}
-	return "", nil
 }
 
 // watchedTable is the [cas.Watcher].

@@ -41,7 +41,7 @@ type Option func(*settings)
 type settings struct{ skew time.Duration }
 
 // Skew states how far the clocks of the ensemble's members can differ. A dead holder's name stays taken for
-// that much longer than its lease. The default is 1 s, and 0 suits a single server. [New] refuses more than a minute.
+// that much longer than its lease. The default is 1 s, and 0 suits a single server. [New] refuses more than 10 s.
 func Skew(d time.Duration) Option { return func(s *settings) { s.skew = d } }
 
 // New returns a Store below root, a node that must exist and should serve nothing else. It sends nothing

@@ -165,7 +165,7 @@ func (h *holder) see(s guard.State, at time.Time) *holder {
 	if h.is(s) {
 		next.first = h.first
 		extended := at.Add(s.RetryIn).Sub(h.seen.Add(h.RetryIn))
-		next.again, next.most, next.renews = true, max(h.most, s.RetryIn), h.renews || extended > slack
+		next.again, next.most, next.renews = true, max(h.most, s.RetryIn), h.renews || s.RetryIn > 0 && extended > slack+s.Skew
 	}
 	return next
 }

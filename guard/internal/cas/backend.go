@@ -22,6 +22,7 @@ type Row struct {
 	*record.Record
 	Version string    // It is empty if there is no row, and never repeats, even after a deletion.
 	Now     time.Time // the store's time at some moment during the read
+	Stale   bool      // It may be out of date; see Peeker.
 	Inbox   []byte    // see Poster; nil if the row cannot take notes
 	Object  []byte    // whatever else the backend needs for a write
 }

@@ -28,7 +28,7 @@ type operation struct {
 	result result      // of the latest attempt
 	lost   bool        // It has lost a race.
 	grants fence.Token // the sum of the record's counters before that race
-	ends   time.Time   // of the lease that a release found before that race, by the store's clock
+	stale  bool        // That sum comes from a row that may be out of date.
 	seq    int64       // of the last note that has to succeed for it
 	posted time.Time   // the store's time at the read before that note
 }
@@ -60,32 +60,11 @@ func (op *operation) shown(row Row, in inbox, process string) (ok bool) {
 	return ok || op.Verb == verbRelease && op.seq == receipt // No later receipt has voided it.
 }
 
-// wonUnseen reports whether a release has taken effect although it seemed to lose its race, as when a client library
-// sends a write twice. Its grant is then gone or has one successor, and nobody has broken it or seen it expire.
-func (op *operation) wonUnseen(row Row, margin time.Duration) bool {
-	if op.Verb != verbRelease || !op.holderOnly {
-		return false
-	}
-	if h := row.Holder(op.Owner); h != nil {
-		op.ends = h.Until.Add(-margin)
-		return false
-	}
-	last := row.Highest
-	if all := row.Occupants(); len(all) > 0 && all[0].Owner != op.Owner {
-		last = all[0].Previous
-	}
-	if !op.lost || last != op.Token || row.Retired[op.Owner].Forced || !row.Updated.Before(op.ends) || !time.Now().Before(op.until) {
-		return false
-	}
-	op.result = result{}
-	return true
-}
-
 // outrun prepares a refusal if another has held the name since a Try began. Otherwise a caller whose time ends
 // in a later race would see an outage. It reports whether the refusal is due, since a Guard waits only 10 s for one.
 func (op *operation) outrun(row Row) bool {
-	if !op.lost {
-		op.grants = row.Highest + row.LastID
+	if !op.lost || op.stale {
+		op.grants, op.stale = row.Highest+row.LastID, row.Stale
 	}
 	if !op.isTry() || op.seq > 0 || row.Highest+row.LastID <= op.grants || len(row.Occupants()) > 0 {
 		return false

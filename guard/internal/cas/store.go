@@ -103,7 +103,7 @@ func (s *Store) Acquire(ctx context.Context, q guard.Request) (guard.Lease, erro
 // hideMargin leaves in RetryIn what is left of the lease itself, and zero during the margin. Callers
 // recognize a renewal by a later end, so the end that they see must not move.
 func (s *Store) hideMargin(state *guard.State) {
-	if !state.Rests && !state.Foreign {
+	if !state.Rests {
 		state.RetryIn, state.Skew = max(state.RetryIn-s.margin, 0), s.margin
 	}
 }

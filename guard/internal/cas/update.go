@@ -48,7 +48,7 @@ func (u *update) attempt() (err error) {
 	unsettled := func(op *operation) bool { return op.seq > settled }
 	u.answer(func(op *operation) bool {
 		op.read.Store(true) // A caller who withdraws either sees this, or is dropped before any write.
-		return op.shown(row, in, s.id) || op.wonUnseen(row, s.margin) || op.outrun(row)
+		return op.shown(row, in, s.id) || op.outrun(row)
 	})
 	if len(u.ops) == 0 {
 		return nil
