@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -22,14 +23,17 @@ const (
 	pageSize  = 32
 	keySize   = 40
 	largeNode = 4 << 10
+
+	// Every so many writes replace the child, because the numbers wrap around and -1 matches any.
+	writesPerChild = 1024
 )
 
 var isKey = regexp.MustCompile(`^[0-9a-f]{40}$`)
 
 // backend is the [casstore.Backend], [casstore.Peeker] and [casstore.Watcher].
 //
-// ZooKeeper's own versions start again after a deletion, and wrap around. So a version is a random name. It
-// is the first line of the node's data, and the name of its only child, which each write must delete.
+// ZooKeeper's own versions start again after a deletion. So each write also checks the node's only child,
+// whose random name is the first line of the node's data. A version is that name and ZooKeeper's number.
 type backend struct {
 	conn *zk.Conn
 	root string
@@ -62,40 +66,45 @@ func (b *backend) read(key string) (casstore.Item, error) {
 	return toItem(key, data, stat), b.explain(except(err, zk.ErrNoNode), key)
 }
 
-// unreadable is an item that the Store reports and leaves alone.
-func unreadable(key string) casstore.Item {
-	return casstore.Item{Key: key, Version: "?", Data: []byte{}}
-}
-
 func toItem(key string, data []byte, stat *zk.Stat) casstore.Item {
 	if stat == nil || stat.Czxid == 0 {
 		return casstore.Item{}
 	}
-	version, record, ok := bytes.Cut(data, []byte("\n"))
-	if !ok || len(version) == 0 {
-		return unreadable(key)
-	}
-	return casstore.Item{Key: key, Version: string(version), Data: record, Written: time.UnixMilli(stat.Mtime)}
+	child, record, _ := bytes.Cut(data, []byte("\n"))
+	record = append([]byte{}, record...) // The Store refuses an empty record, but would take nil for a new one.
+	return casstore.Item{Key: key, Version: fmt.Sprintf("%d %s", stat.Version, child), Data: record, Written: time.UnixMilli(stat.Mtime)}
+}
+
+func parse(version string) (number int32, child string) {
+	_, _ = fmt.Sscan(version, &number, &child) // No node has the child of a version that is malformed.
+	return number, cmp.Or(child, "?")
 }
 
 func (b *backend) Put(_ context.Context, item casstore.Item) (string, error) {
-	node, version := b.path(item.Key), rand.Text()
-	data, child := slices.Concat([]byte(version+"\n"), item.Data), &zk.CreateRequest{Path: node + "/" + version, Acl: b.acl}
-	ops, conflict := []any{&zk.CreateRequest{Path: node, Data: data, Acl: b.acl}, child}, zk.ErrNodeExists
-	if item.Version != "" {
-		ops = []any{&zk.DeleteRequest{Path: node + "/" + item.Version, Version: -1}, child, &zk.SetDataRequest{Path: node, Data: data, Version: -1}}
-		conflict = zk.ErrNoNode
+	number, child := parse(item.Version)
+	node, conflicts := b.path(item.Key), []error{zk.ErrNoNode, zk.ErrBadVersion}
+	ops := []any{&zk.CheckVersionRequest{Path: node + "/" + child, Version: -1}}
+	if item.Version == "" || (number+1)%writesPerChild == 0 {
+		old := &zk.DeleteRequest{Path: node + "/" + child, Version: -1}
+		child = rand.Text()
+		ops = []any{old, &zk.CreateRequest{Path: node + "/" + child, Acl: b.acl}}
 	}
-	if _, err := b.conn.Multi(ops...); err != nil {
-		return "", b.explain(except(err, conflict), item.Key)
+	if data := slices.Concat([]byte(child+"\n"), item.Data); item.Version == "" {
+		ops[0], conflicts = &zk.CreateRequest{Path: node, Data: data, Acl: b.acl}, []error{zk.ErrNodeExists}
+	} else {
+		ops = append(ops, &zk.SetDataRequest{Path: node, Data: data, Version: number})
 	}
-	return version, nil
+	results, err := b.conn.Multi(ops...)
+	if err != nil {
+		return "", b.explain(except(err, conflicts...), item.Key)
+	}
+	return fmt.Sprintf("%d %s", cmp.Or(results[len(results)-1].Stat, &zk.Stat{}).Version, child), nil
 }
 
 func (b *backend) Delete(_ context.Context, item casstore.Item) error {
-	node := b.path(item.Key)
-	_, err := b.conn.Multi(&zk.DeleteRequest{Path: node + "/" + item.Version, Version: -1}, &zk.DeleteRequest{Path: node, Version: -1})
-	return b.explain(except(err, zk.ErrNoNode), item.Key)
+	number, child := parse(item.Version)
+	_, err := b.conn.Multi(&zk.DeleteRequest{Path: b.path(item.Key + "/" + child), Version: -1}, &zk.DeleteRequest{Path: b.path(item.Key), Version: number})
+	return b.explain(except(err, zk.ErrNoNode, zk.ErrBadVersion), item.Key)
 }
 
 // List has ZooKeeper name all keys at the first page, since it cannot name only some. The cursor has the rest.
@@ -122,7 +131,7 @@ func (b *backend) List(ctx context.Context, cursor string) (items []casstore.Ite
 				defer large.Unlock()
 			}
 			if items[i], errs[i] = b.read(key); errors.Is(errs[i], zk.ErrNoAuth) {
-				items[i], errs[i] = unreadable(key), nil
+				items[i], errs[i] = casstore.Item{Key: key, Version: "?", Data: []byte{}}, nil // It is listed as foreign.
 			}
 		})
 	}

@@ -35,7 +35,7 @@ func BenchmarkFreeLock(b *testing.B) {
 			}
 			var turns int
 			turn := func(lock func(name string) error) time.Duration {
-				const rounds = 20
+				rounds := max(20/shape.callers, 4) // The ratio of one turn varies widely, so the median needs many.
 				turns++
 				start := time.Now()
 				var callers sync.WaitGroup
@@ -51,7 +51,7 @@ func BenchmarkFreeLock(b *testing.B) {
 					})
 				}
 				callers.Wait()
-				return time.Since(start) / rounds
+				return time.Since(start) / time.Duration(rounds)
 			}
 			for start := time.Now(); time.Since(start) < 2*time.Second; { // The server compiles its code.
 				turn(ours)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/go-zookeeper/zk"
 
@@ -11,8 +12,8 @@ import (
 )
 
 // except drops an error that is an answer.
-func except(err, answer error) error {
-	if errors.Is(err, answer) {
+func except(err error, answers ...error) error {
+	if slices.Contains(answers, err) {
 		return nil
 	}
 	return err

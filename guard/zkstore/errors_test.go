@@ -96,7 +96,7 @@ func TestAChangedNodeIsNamedAndLeftAlone(t *testing.T) {
 		{func(conn *zk.Conn, _, child string) error { return conn.Delete(child, -1) }, guard.ErrUnavailable},
 		{set("old\n" + `{"format":1}`), guard.ErrUnavailable},
 		{set("text"), guard.ErrUnsupported},
-		{set("\n" + `{"format":1}`), guard.ErrUnsupported},
+		{set("\n" + `{"format":1}`), guard.ErrUnavailable},
 		{set("old\n{"), guard.ErrUnsupported},
 	} {
 		conn := connect(t, sharedServer(t))

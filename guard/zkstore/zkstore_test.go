@@ -3,6 +3,7 @@ package zkstore_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/casstore"
+	"github.com/holdfast-go/holdfast/guard/zkstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/link"
 )
 
@@ -45,15 +48,39 @@ func TestStoredFormatIsFrozen(t *testing.T) {
 	require.NoError(t, store.Break(t.Context(), "jobs/Report", holders[0].Token))
 	data, _, err := conn.Get(node)
 	require.NoError(t, err)
-	version, record, _ := strings.Cut(string(data), "\n")
-	assert.Contains(t, record, `{"format":1,"name":"jobs/Report","highest":946684800000000,`)
+	assert.Contains(t, string(data), frozenChild+"\n"+`{"format":1,"name":"jobs/Report","highest":946684800000000,`)
 	children, _, err := conn.Children(node)
 	require.NoError(t, err)
-	assert.Equal(t, []string{version}, children)
-	assert.NotEqual(t, frozenChild, version)
+	assert.Equal(t, []string{frozenChild}, children)
 	children, _, err = conn.Children(root)
 	require.NoError(t, err)
 	assert.ElementsMatch(t, []string{"clock", frozenKey}, children)
+}
+
+// ZooKeeper's versions have 32 bits. The write at -1 is one of those that replace the child.
+func TestEvery1024thWriteReplacesTheChild(t *testing.T) {
+	conn := connect(t, sharedServer(t))
+	root := newRoot(t, conn, open)
+	backend, node := zkstore.NewBackend(conn, root, open), root+"/"+frozenKey
+	plant(t, conn, node, frozenRecord)
+	put := func(version string) string {
+		next, err := backend.Put(t.Context(), casstore.Item{Key: frozenKey, Version: version, Data: []byte(frozenRecord)})
+		require.NoError(t, err)
+		return next
+	}
+	_, err := conn.Multi(slices.Repeat([]any{&zk.SetDataRequest{Path: node, Data: []byte(frozenChild + "\n{}"), Version: -1}}, 1022)...)
+	require.NoError(t, err)
+	last := put("1022 " + frozenChild)
+	require.Equal(t, "1023 "+frozenChild, last)
+	next := put(last)
+	children, _, err := conn.Children(node)
+	require.NoError(t, err)
+	require.Len(t, children, 1)
+	assert.NotEqual(t, frozenChild, children[0])
+	assert.Equal(t, "1024 "+children[0], next)
+	assert.Empty(t, put("1024 "+frozenChild))
+	assert.NotEmpty(t, put("-1 "+children[0]))
+	assert.Empty(t, put("-1 "+children[0]), "only one write wins at the version that matches any")
 }
 
 func TestAnIdleNodeIsDeletedAndOthersAreLeftAlone(t *testing.T) {
