@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-go/holdfast/guard/internal/cas"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
@@ -14,7 +15,7 @@ const (
 	// lateAnswer lets a backend that obeys its context report its own error.
 	lateAnswer = 50 * time.Millisecond
 
-	// After maxStuck calls in a row have ignored their context, one begins in each stuckPause. Otherwise
+	// While maxStuck calls in a row are ignoring their context, one begins in each stuckPause. Otherwise
 	// a long outage would fill the memory with goroutines.
 	maxStuck   = 1024
 	stuckPause = time.Second
@@ -28,7 +29,7 @@ var (
 // operation is the history of one kind of request.
 type operation struct {
 	access storekit.Access
-	stuck  atomic.Int64              // calls that were abandoned since the last one that returned in time
+	stuck  atomic.Int64              // calls that have outlasted their context, since the last one that returned in time
 	began  atomic.Pointer[time.Time] // of the last call that began despite maxStuck
 }
 
@@ -40,31 +41,32 @@ func (op *operation) admits() bool {
 	return (last == nil || time.Since(*last) >= stuckPause) && op.began.CompareAndSwap(last, new(time.Now()))
 }
 
-// run calls the backend on a goroutine of its own, and returns soon after ctx ends whatever the backend does.
-func run[T any](ctx context.Context, op *operation, call func() (T, error)) (zero T, _ error) {
+// run calls the backend, and turns its panic into an error. If somebody depends on it, run returns soon after
+// ctx ends whatever the backend does.
+func run[T any](ctx context.Context, op *operation, call func() (T, error)) (zero T, err error) {
 	if !op.admits() {
 		return zero, errStuck
 	}
 	var result T
-	done := make(chan error, 1)
-	go func() {
-		done <- storekit.Call("the backend panicked", func() (err error) {
+	contained := func() error {
+		overdue := context.AfterFunc(ctx, func() { op.stuck.Add(1) })
+		err := storekit.Call("the backend panicked", func() (err error) {
 			result, err = call()
 			return err
 		})
-	}()
-	var err error
-	select {
-	case err = <-done:
-	case <-ctx.Done():
-		select {
-		case err = <-done:
-		case <-time.After(lateAnswer):
-			op.stuck.Add(1)
-			return zero, errIgnored
+		if overdue() {
+			op.stuck.Store(0)
+		} else {
+			op.stuck.Add(-1)
 		}
+		return err
 	}
-	switch op.stuck.Store(0); {
+	if cas.Unattended(ctx) {
+		err = contained()
+	} else {
+		err = await(ctx, contained)
+	}
+	switch {
 	case err == nil:
 		op.access.Accepted()
 		return result, nil
@@ -72,4 +74,20 @@ func run[T any](ctx context.Context, op *operation, call func() (T, error)) (zer
 		err = op.access.Refused(err)
 	}
 	return zero, err
+}
+
+func await(ctx context.Context, call func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- call() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(lateAnswer):
+		return errIgnored
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -86,6 +87,45 @@ func TestACallThatIgnoresItsContextHoldsUpNobody(t *testing.T) {
 			assert.NoError(t, reach(t.Context(), store, method), method)
 		})
 	}
+}
+
+func TestCallsThatNeverReturnLeaveNoDelayBehindAndCostOneGoroutineEach(t *testing.T) {
+	bubble(t, func(t *testing.T, s *server) {
+		end := make(chan struct{})
+		defer close(end)
+		tr := &trouble{method: "Put", act: func() error { <-end; return assert.AnError }}
+		store := open(t, client{server: s, before: tr.before})
+		use(t, store, "report")
+		tr.on.Store(true)
+		var callers sync.WaitGroup
+		for range 20 {
+			callers.Go(func() { assert.ErrorIs(t, reach(t.Context(), store, "Put"), guard.ErrUnavailable) })
+			time.Sleep(time.Second)
+		}
+		callers.Wait()
+		stacks := make([]byte, 1<<20)
+		stacks = stacks[:runtime.Stack(stacks, true)]
+		assert.Contains(t, string(stacks), "created by github.com/holdfast-go/holdfast/guard/internal/cas.")
+		assert.NotContains(t, string(stacks), "created by github.com/holdfast-go/holdfast/guard/casstore.")
+
+		tr.on.Store(false)
+		time.Sleep(20 * time.Second)
+		start := time.Now()
+		use(t, store, "report")
+		assert.Zero(t, time.Since(start))
+	})
+}
+
+func TestCloseEndsARequestThatIgnoresItsContext(t *testing.T) {
+	bubble(t, func(t *testing.T, s *server) {
+		end := make(chan struct{})
+		defer close(end)
+		store := open(t, client{server: s, before: func(string) error { <-end; return assert.AnError }})
+		start := time.Now()
+		time.AfterFunc(time.Second, func() { assert.NoError(t, store.Close()) })
+		require.ErrorContains(t, reach(t.Context(), store, "Get"), "the store is closed")
+		assert.Equal(t, time.Second, time.Since(start))
+	})
 }
 
 func TestWaitersDoWithoutAWatchThatPanics(t *testing.T) {

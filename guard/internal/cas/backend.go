@@ -44,6 +44,12 @@ type Backend interface {
 	Sweep(ctx context.Context) error
 }
 
+type workerKey struct{}
+
+// Unattended reports whether the Store does without a call of its Backend that never returns. Any other
+// call must return when its context ends.
+func Unattended(ctx context.Context) bool { return ctx.Value(workerKey{}) != nil }
+
 // Poster is a Backend whose rows have an inbox. The calls of a write that loses its race are appended to
 // it, and each writer applies them before its own, so nearby clients cannot starve a distant one. Other
 // backends have neither queues nor shared locks, so only the holder writes a taken name.

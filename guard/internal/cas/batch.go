@@ -102,6 +102,8 @@ func (s *Store) do(ctx context.Context, name string, op *operation) result {
 		case res := <-op.answer:
 			return res
 		case <-time.After(min(s.startWorker(name, b), time.Until(end))):
+		case <-s.life.Done():
+			return result{err: storekit.Unavailable(context.Cause(s.life))}
 		case <-ctx.Done():
 			refusal, _ := op.refusal.Load().(error)
 			return result{err: cmp.Or(refusal, context.Cause(ctx))}
@@ -126,11 +128,16 @@ func (s *Store) startWorker(name string, b *batch) time.Duration {
 	return storekit.CallLimit
 }
 
-// work does not use the callers' contexts: a driver closes the connection of a cancelled request.
+// work does not use the callers' contexts: a driver closes the connection of a cancelled request. If the
+// backend outlasts the limits of a read and a write, all callers have left, and another worker takes over.
 func (s *Store) work(name string, b *batch) {
 	for u := (update{store: s, name: name}); s.gather(&u, b); {
+		successor := time.AfterFunc(2*storekit.CallLimit, func() { s.work(name, b) })
 		if err := u.attempt(); err != nil {
 			u.answer(func(op *operation) bool { op.result = result{err: err}; return true })
+		}
+		if !successor.Stop() {
+			return
 		}
 	}
 }

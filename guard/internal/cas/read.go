@@ -54,9 +54,9 @@ func (s *Store) read(ctx context.Context, name string) (Row, error) {
 // readFor lets a new acquisition peek, since on a free row it always writes.
 func (s *Store) readFor(name string, ops []*operation) (Row, error) {
 	if peeker, ok := s.backend.(Peeker); ok && len(ops) == 1 && ops[0].Verb == verbAcquire && !ops[0].read.Load() {
-		return s.readBy(s.life, name, peeker.Peek)
+		return s.readBy(s.working, name, peeker.Peek)
 	}
-	return s.read(s.life, name)
+	return s.read(s.working, name)
 }
 
 func (s *Store) readBy(ctx context.Context, name string, read func(context.Context, string) (Row, error)) (row Row, err error) {

@@ -34,6 +34,7 @@ type Store struct {
 	id      string        // of this process in inboxes
 	seq     atomic.Int64  // the number of the last attempt
 	life    context.Context
+	working context.Context // life, for workers; see Unattended
 	end     context.CancelCauseFunc
 	trip    atomic.Int64 // the duration of the last read
 	attempt atomic.Int64 // the duration of the last attempt that wrote, including its read
@@ -54,6 +55,7 @@ func NewSkewed(b Backend, margin time.Duration) *Store {
 	s := &Store{backend: b, margin: margin, id: rand.Text()[:13], batches: map[string]*batch{}, written: map[string]Row{}, polls: make(chan struct{}, pollsAtOnce)}
 	s.poster, _ = b.(Poster)
 	s.life, s.end = context.WithCancelCause(context.Background())
+	s.working = context.WithValue(s.life, workerKey{}, true)
 	s.sweeper.running = make(chan struct{}, sweepsAtOnce)
 	s.waiters.names = map[string]*watch{}
 	return s

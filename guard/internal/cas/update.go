@@ -131,7 +131,7 @@ func (u *update) write(row Row, data []byte, p Post) (written bool, err error) {
 		row.Record = &record.Record{Name: u.name, Updated: row.Now}
 		data, _ = Encode(row.Record)
 	}
-	err = s.request(s.life, func(ctx context.Context) error {
+	err = s.request(s.working, func(ctx context.Context) error {
 		if s.poster == nil || creates {
 			row.Version, err = s.backend.Write(ctx, row, data)
 		} else {
