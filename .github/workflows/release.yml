@@ -11,7 +11,7 @@ permissions:
 jobs:
   release:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 120
     container:
       image: golang:1.26-bookworm # .ci/servers.sh needs Debian.
       options: --init # Tests kill process trees, and the orphans must be reaped.

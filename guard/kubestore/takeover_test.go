@@ -25,6 +25,7 @@ func (m *mock) writeHolder(holder string) {
 	require.NoError(m, err)
 	resp, err := m.RoundTrip(httptest.NewRequest(http.MethodPut, "/leases/x", bytes.NewReader(body)))
 	require.NoError(m, err)
+	defer resp.Body.Close()
 	require.Equal(m, http.StatusOK, resp.StatusCode)
 }
 
