@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -108,42 +109,44 @@ func (k *leases) Delete(ctx context.Context, item casstore.Item) error {
 	return err
 }
 
-type list struct {
-	Metadata struct{ Continue string }
-	Items    []lease
-}
-
-// items does not confirm ages, since nothing is decided on a list.
-func (page *list) items(at reading) (items []casstore.Item) {
+// list does not confirm ages, since nothing is decided on a list.
+func (k *leases) list(ctx context.Context, selector, cursor string) (items []casstore.Item, next string, err error) {
+	var page struct {
+		Metadata struct{ Continue string }
+		Items    []lease
+	}
+	query := fmt.Sprintf("?limit=%d&labelSelector=%s&continue=%s", pageSize, url.QueryEscape(selector), url.QueryEscape(cursor))
+	at, err := k.do(ctx, http.MethodGet, k.path(query), nil, &page)
+	if status := statusOf(err); status.code == http.StatusGone && status.Metadata.Continue != "" { // It goes on in a newer snapshot.
+		return nil, status.Metadata.Continue, nil
+	}
+	for i := 0; err == nil && i < len(page.Items); i++ {
+		verified, failure := k.verify(ctx, &page.Items[i], at)
+		if status := statusOf(failure); !status.conflict() {
+			at, err = verified, failure
+			break
+		}
+	}
 	for _, l := range page.Items {
 		item, record := l.decode(at.wall())
 		items = append(items, dated(item, record, l.minAge(record, at.earliest())))
 	}
-	return items
-}
-
-func (k *leases) list(ctx context.Context, selector, cursor string) (page list, at reading, err error) {
-	query := fmt.Sprintf("?limit=%d&labelSelector=%s&continue=%s", pageSize, url.QueryEscape(selector), url.QueryEscape(cursor))
-	at, err = k.do(ctx, http.MethodGet, k.path(query), nil, &page)
-	if status := statusOf(err); status.code == http.StatusGone && status.Metadata.Continue != "" { // It goes on in a newer snapshot.
-		page.Metadata, err = status.Metadata, nil
-	}
-	for i := 0; err == nil && i < len(page.Items); i++ {
-		verified, err := k.verify(ctx, &page.Items[i], at)
-		if status := statusOf(err); !status.conflict() {
-			return page, verified, err
-		}
-	}
-	return page, at, err
+	return items, page.Metadata.Continue, err
 }
 
 func (k *leases) List(ctx context.Context, cursor string) (items []casstore.Item, next string, err error) {
 	return k.page(ctx, discardLabel, cursor)
 }
 
-func (k *leases) ListExpired(ctx context.Context) ([]casstore.Item, error) {
-	page, at, err := k.list(ctx, fmt.Sprint(discardLabel, "<", time.Now().Unix()), "")
-	return page.items(at), err
+// ListExpired reads on past foreign Leases, which keep the label from before their takeover.
+func (k *leases) ListExpired(ctx context.Context) (expired []casstore.Item, err error) {
+	for selector, cursor := fmt.Sprint(discardLabel, "<", time.Now().Unix()), ""; ; {
+		items, next, err := k.list(ctx, selector, cursor)
+		expired = append(expired, slices.DeleteFunc(items, func(item casstore.Item) bool { return item.Foreign })...)
+		if cursor = next; err != nil || next == "" || len(expired) >= pageSize {
+			return expired[:min(len(expired), pageSize)], err
+		}
+	}
 }
 
 const (
@@ -171,8 +174,8 @@ func (k *leases) ListJobs(ctx context.Context, cursor string) (items []casstore.
 }
 
 func (k *leases) page(ctx context.Context, selector, cursor string) (items []casstore.Item, next string, err error) {
-	page, at, err := k.list(ctx, selector, cursor)
-	if err == nil && cursor == "" && selector != adopted && len(page.Items) == 0 { // The list of a misspelled namespace is empty too.
+	items, next, err = k.list(ctx, selector, cursor)
+	if err == nil && cursor == "" && selector != adopted && len(items) == 0 { // The list of a misspelled namespace is empty too.
 		_, err := k.do(ctx, http.MethodGet, k.namespacePath(), nil, nil)
 		if status := statusOf(err); status.code == http.StatusNotFound && status.Details.Kind == "namespaces" {
 			if !k.namespaces.worked.Load() {
@@ -181,7 +184,7 @@ func (k *leases) page(ctx context.Context, selector, cursor string) (items []cas
 			return nil, "", err
 		}
 	}
-	return page.items(at), page.Metadata.Continue, err
+	return items, next, err
 }
 
 func (k *leases) watchPath(key string) string {
