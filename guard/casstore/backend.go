@@ -11,9 +11,10 @@ import (
 // Backend is a server that keeps up to 256 KiB under each key. A confirmed Put must survive a crash and
 // a failover, and the server must not expire keys. This interface will never gain a method.
 //
-// All methods may be called concurrently. Each context has a deadline of at most 10 s. A method may ignore
-// it, or panic: the [Store] then goes on without its answer. An error counts as an outage, with an unknown
-// outcome, unless it matches [ErrSetup] or [guard.ErrUnsupported] or has a method Permanent that returns true.
+// All methods may be called concurrently. Each context but that of a watch has a deadline of at most 10 s.
+// A method may ignore it, or panic: the [Store] then goes on without its answer. An error counts as an
+// outage, with an unknown outcome, unless it matches [ErrSetup] or [guard.ErrUnsupported] or has a method
+// Permanent that returns true.
 //
 // A Backend may also be a [Watcher], a [Peeker] or an [Index]. If it has a method Address() string, error
 // messages name the server by it, so leave credentials out.
@@ -78,7 +79,8 @@ type Item struct {
 // Watcher is a [Backend] that reports changes. Otherwise waiters poll, up to ten times a second.
 type Watcher interface {
 	// Watch calls each with the present item, and again after each change, until ctx ends or it fails.
-	// It may skip to the newest item. After it has returned, the Store polls and soon watches again.
+	// It may skip to the newest item. After it has returned, or has reported nothing in its first 3 s, the Store
+	// polls and soon watches again. It must fail if its connection dies, or waiters sleep until the lease ends.
 	Watch(ctx context.Context, key string, each func(Item)) error
 }
 

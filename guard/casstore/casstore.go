@@ -47,7 +47,7 @@ func hashed(name string) string {
 
 // New returns a Store on b. It sends nothing yet. Its error matches [guard.ErrInvalid].
 func New(b Backend, opts ...Option) (*Store, error) {
-	t := &table{backend: b, key: hashed}
+	t := &table{backend: b, key: hashed, deleting: make(chan struct{}, deletionsAtOnce)}
 	for _, opt := range opts {
 		if opt != nil {
 			opt(t)

@@ -19,15 +19,25 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	if found.Err() != nil {
 		return found
 	}
-	ctx, cancel := storekit.Limit(ctx)
-	defer cancel()
-	if _, _, err := s.table.Page(ctx, ""); err != nil {
-		found = append(found, guard.Finding{Topic: "rights", Text: "locks and jobs cannot be listed", Advice: err.Error()})
-	}
-	if err := storekit.Call("panic", func() error { return s.table.tryDelete(ctx) }); err != nil {
-		found = append(found, guard.Finding{Topic: "rights", Text: "idle records cannot be deleted", Advice: err.Error()})
+	for _, right := range []struct {
+		try     func(context.Context) error
+		without string
+	}{
+		{s.table.tryList, "locks and jobs cannot be listed"},
+		{s.table.tryDelete, "idle records cannot be deleted"},
+	} {
+		limited, cancel := storekit.Limit(ctx)
+		if err := storekit.Call("panic", func() error { return right.try(limited) }); err != nil {
+			found = append(found, guard.Finding{Topic: "rights", Text: right.without, Advice: err.Error()})
+		}
+		cancel()
 	}
 	return found
+}
+
+func (t *table) tryList(ctx context.Context) error {
+	_, _, err := t.Page(ctx, "")
+	return err
 }
 
 // tryDelete creates a record of its own and deletes it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,7 +30,7 @@ var (
 // operation is the history of one kind of request.
 type operation struct {
 	access storekit.Access
-	stuck  atomic.Int64              // calls that have outlasted their context, since the last one that returned in time
+	stuck  atomic.Int64              // calls that have outlasted their context, since the last one that returned
 	began  atomic.Pointer[time.Time] // of the last call that began despite maxStuck
 }
 
@@ -49,16 +50,15 @@ func run[T any](ctx context.Context, op *operation, call func() (T, error)) (zer
 	}
 	var result T
 	contained := func() error {
-		overdue := context.AfterFunc(ctx, func() { op.stuck.Add(1) })
+		var counted sync.Once
+		stop := context.AfterFunc(ctx, func() { counted.Do(func() { op.stuck.Add(1) }) })
 		err := storekit.Call("the backend panicked", func() (err error) {
 			result, err = call()
 			return err
 		})
-		if overdue() {
-			op.stuck.Store(0)
-		} else {
-			op.stuck.Add(-1)
-		}
+		stop()
+		counted.Do(func() {}) // The call must not be counted after the reset.
+		op.stuck.Store(0)
 		return err
 	}
 	if cas.Unattended(ctx) {

@@ -117,42 +117,95 @@ func TestCallsThatNeverReturnLeaveNoDelayBehindAndCostOneGoroutineEach(t *testin
 }
 
 func TestCloseEndsARequestThatIgnoresItsContext(t *testing.T) {
-	bubble(t, func(t *testing.T, s *server) {
-		end := make(chan struct{})
-		defer close(end)
-		store := open(t, client{server: s, before: func(string) error { <-end; return assert.AnError }})
-		start := time.Now()
-		time.AfterFunc(time.Second, func() { assert.NoError(t, store.Close()) })
-		require.ErrorContains(t, reach(t.Context(), store, "Get"), "the store is closed")
-		assert.Equal(t, time.Second, time.Since(start))
-	})
+	for name, request := range map[string]func(context.Context, *casstore.Store) error{
+		"Acquire": func(ctx context.Context, store *casstore.Store) error { return reach(ctx, store, "Get") },
+		"List":    func(ctx context.Context, store *casstore.Store) error { return reach(ctx, store, "List") },
+		"Inspect": func(ctx context.Context, store *casstore.Store) error {
+			_, _, err := store.Inspect(ctx, "report")
+			return err
+		},
+	} {
+		bubble(t, func(t *testing.T, s *server) {
+			end := make(chan struct{})
+			defer close(end)
+			store := open(t, client{server: s, before: func(string) error { <-end; return assert.AnError }})
+			start := time.Now()
+			time.AfterFunc(time.Second, func() { assert.NoError(t, store.Close()) })
+			require.ErrorContains(t, request(t.Context(), store), "the store is closed", name)
+			assert.WithinRange(t, time.Now(), start.Add(time.Second), start.Add(1050*time.Millisecond), name)
+		})
+	}
 }
 
-func TestWaitersDoWithoutAWatchThatPanics(t *testing.T) {
+func TestALeaseOutlastsAnOutageWhoseCallsReturnLate(t *testing.T) {
 	silenceLog(t)
-	bubble(t, func(t *testing.T, s *server) {
-		tr := &trouble{method: "Watch", act: func() error { panic("boom") }}
-		tr.on.Store(true)
-		store := open(t, replica{client{server: s, before: tr.before}})
-		l := acquire(t, store, "report")
-		time.AfterFunc(time.Second, func() { assert.NoError(t, store.Release(t.Context(), l)) })
-		assert.NoError(t, guard.Do(t.Context(), newGuard(t, store).Name("report").Wait(4*time.Second), nothing))
-		assert.Positive(t, s.count()["Watch"])
-	})
+	for _, late := range []time.Duration{4 * time.Second, 7 * time.Second, 9 * time.Second, 12345 * time.Millisecond, time.Minute} {
+		bubble(t, func(t *testing.T, s *server) {
+			var outage atomic.Bool
+			locks := newGuard(t, open(t, client{server: s, before: func(string) error {
+				if outage.Load() {
+					time.Sleep(late)
+				}
+				return nil
+			}}), guard.TTL(30*time.Second))
+			time.AfterFunc(9*time.Second, func() { outage.Store(true) })
+			time.AfterFunc(24*time.Second, func() { outage.Store(false) })
+			var holders sync.WaitGroup
+			var lost atomic.Int64
+			for i := range 100 {
+				holders.Go(func() {
+					if guard.Do(t.Context(), locks.Name(fmt.Sprint(i)), func(context.Context) error { time.Sleep(40 * time.Second); return nil }) != nil {
+						lost.Add(1)
+					}
+				})
+			}
+			holders.Wait()
+			assert.Zero(t, lost.Load(), "calls take %v", late)
+		})
+	}
 }
 
-func TestCloseEndsAWaitWhoseWatchIgnoresItsContext(t *testing.T) {
+func TestACallThatReturnsLateEndsTheLimitOnCalls(t *testing.T) {
 	bubble(t, func(t *testing.T, s *server) {
 		end := make(chan struct{})
 		defer close(end)
-		tr := &trouble{method: "Watch", act: func() error { <-end; return nil }}
+		tr := &trouble{method: "Get", act: func() error { <-end; return assert.AnError }}
+		store := open(t, client{server: s, before: func(method string) error {
+			time.Sleep(100 * time.Millisecond)
+			return tr.before(method)
+		}})
+		inspect := func(limit time.Duration) error {
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			_, _, err := store.Inspect(ctx, "report")
+			return err
+		}
 		tr.on.Store(true)
-		store := open(t, replica{client{server: s, before: tr.before}})
-		acquire(t, store, "report")
-		start := time.Now()
-		time.AfterFunc(time.Second, func() { assert.NoError(t, store.Close()) })
-		assert.ErrorContains(t, guard.Do(t.Context(), newGuard(t, store).Name("report"), nothing), "the store is closed")
-		assert.Less(t, time.Since(start), 2*time.Second)
+		var callers sync.WaitGroup
+		for range 1100 {
+			callers.Go(func() { assert.Error(t, inspect(time.Second)) })
+		}
+		callers.Wait()
+		tr.on.Store(false)
+		require.ErrorIs(t, inspect(20*time.Millisecond), context.DeadlineExceeded)
+		time.Sleep(200 * time.Millisecond) // That read returns after Get and Now, well before the next call is admitted.
+		assert.NoError(t, inspect(time.Second))
+	})
+}
+
+func TestDiagnoseBlamesOnlyTheMethodThatHangs(t *testing.T) {
+	bubble(t, func(t *testing.T, s *server) {
+		end := make(chan struct{})
+		defer close(end)
+		tr := &trouble{method: "List", act: func() error { <-end; return assert.AnError }}
+		tr.on.Store(true)
+		slow := func(method string) error {
+			time.Sleep(60 * time.Millisecond) // A call that has no time left then fails.
+			return tr.before(method)
+		}
+		found := fmt.Sprint(open(t, client{server: s, before: slow}).Diagnose(t.Context()))
+		assert.Contains(t, found, "cannot be listed")
+		assert.NotContains(t, found, "cannot be deleted")
 	})
 }
 

@@ -130,6 +130,14 @@ func (c client) Now(context.Context) (now time.Time, err error) {
 	return now, err
 }
 
+// delay makes each call take d.
+func delay(d time.Duration) func(method string) error {
+	return func(string) error {
+		time.Sleep(d)
+		return nil
+	}
+}
+
 // replica also watches, and peeks at what a key had before its last change.
 type replica struct{ client }
 

@@ -1,8 +1,10 @@
 package casstore
 
 import (
+	"cmp"
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
@@ -14,7 +16,11 @@ const (
 	// firstSweep is how many items the first sweep of a process looks at. A short-lived process makes no
 	// other, and has to get past the records of jobs, which stay.
 	firstSweep = 16 * cas.SweepSize
-	heavyPage  = 256 << 10 // After a page of that many bytes it is no longer than the others.
+	largeItem  = 8 << 10
+	heavySweep = 256 << 10 // After that many bytes in large items it is no longer than the others.
+
+	// deletionsAtOnce lets sweeps keep up with callers, which create their items concurrently too.
+	deletionsAtOnce = 12
 
 	maxFailures = 3 // A sweep passes over a few items that it may not delete, but does not try all in vain.
 )
@@ -24,6 +30,7 @@ type resume struct {
 	mu     sync.Mutex
 	cursor string
 	owed   int // the items that sweeps have yet to look at
+	large  int // the bytes that count towards heavySweep
 	active bool
 	begun  bool
 }
@@ -75,12 +82,13 @@ func (r *resume) hurry() {
 func (r *resume) advance(p page, fromStart bool, err error) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	size := 0
 	for _, item := range p.items {
-		size += len(item.Data)
+		if len(item.Data) > largeItem {
+			r.large += len(item.Data)
+		}
 	}
-	if size >= heavyPage {
-		r.owed = min(r.owed, cas.SweepSize)
+	if r.large >= heavySweep {
+		r.owed, r.large = min(r.owed, cas.SweepSize), 0
 	}
 	if r.cursor, r.owed = p.next, r.owed-len(p.items); p.next == "" && fromStart {
 		r.owed = min(r.owed, 0)
@@ -89,17 +97,32 @@ func (r *resume) advance(p page, fromStart bool, err error) bool {
 	return r.active
 }
 
+// sweepPage deletes one item at a time until that has worked, and then several.
 func (t *table) sweepPage(ctx context.Context, cursor string, list lister) (page, error) {
 	p, err := run(ctx, &t.sweeps, func() (page, error) { return t.list(ctx, list, cursor) })
-	for i, failures := 0, 0; i < len(p.rows) && failures < maxFailures; i++ {
+	var deletions sync.WaitGroup
+	var worked atomic.Bool
+	failures := make(chan error, len(p.rows))
+	for i := 0; i < len(p.rows) && len(failures) < maxFailures && ctx.Err() == nil; i++ {
 		if !t.expired(ctx, p.rows[i]) {
 			continue
 		}
-		if failed := t.delete(ctx, p.items[i]); failed != nil {
-			err, failures = failed, failures+1
+		t.deleting <- struct{}{}
+		deletions.Go(func() {
+			defer func() { <-t.deleting }()
+			if err := t.delete(ctx, p.items[i]); err != nil {
+				failures <- err
+			} else {
+				worked.Store(true)
+			}
+		})
+		if !worked.Load() {
+			deletions.Wait()
 		}
 	}
-	return p, err
+	deletions.Wait()
+	close(failures)
+	return p, cmp.Or(err, <-failures, ctx.Err())
 }
 
 // expired reads a name again that was taken, since a list may be less careful about times than a read.

@@ -1,8 +1,11 @@
 package casstore_test
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -63,6 +66,42 @@ func TestEverNewNamesDoNotFillTheServer(t *testing.T) {
 	}
 }
 
+func TestSweepsKeepUpWithNamesThatComeFasterThanRoundTrips(t *testing.T) {
+	bubble(t, func(t *testing.T, s *server) {
+		const perTenMinutes = 600
+		store := open(t, client{server: s, before: delay(time.Second)})
+		var callers sync.WaitGroup
+		for i := range 5 * perTenMinutes {
+			callers.Go(func() {
+				l, err := try(t, store, fmt.Sprint("order", i))
+				if assert.NoError(t, err) {
+					assert.NoError(t, store.Release(t.Context(), l))
+				}
+			})
+			time.Sleep(10 * time.Minute / perTenMinutes)
+		}
+		callers.Wait()
+		assert.Less(t, s.size(), 2*perTenMinutes)
+	})
+}
+
+// A list can fill a connection that the grant needs too.
+func TestASweepBeginsAfterTheGrantThatHasCausedIt(t *testing.T) {
+	bubble(t, func(t *testing.T, s *server) {
+		var listed time.Time
+		store := open(t, client{server: s, before: func(method string) error {
+			if method == "List" {
+				s.locked(func() { listed = cmp.Or(listed, time.Now()) })
+			}
+			return delay(10 * time.Millisecond)(method)
+		}})
+		acquire(t, store, "report")
+		granted := time.Now()
+		time.Sleep(time.Second)
+		s.locked(func() { assert.Equal(t, granted, listed) })
+	})
+}
+
 func TestShortLivedProcessesGetPastTheItemsThatStay(t *testing.T) {
 	bubble(t, func(t *testing.T, s *server) {
 		store := open(t, client{server: s})
@@ -78,17 +117,20 @@ func TestShortLivedProcessesGetPastTheItemsThatStay(t *testing.T) {
 }
 
 func TestAFirstSweepFetchesLittleIfValuesAreLarge(t *testing.T) {
-	bubble(t, func(t *testing.T, s *server) {
-		store := open(t, client{server: s})
-		for i := range 200 {
-			l := acquire(t, store, fmt.Sprint("response", i))
-			l.Rest, l.Value = time.Hour, strings.Repeat("x", 8<<10)
-			require.NoError(t, store.Release(t.Context(), l))
-		}
-		s.count()
-		use(t, open(t, client{server: s}), "new")
-		assert.Equal(t, 2, s.count()["List"])
-	})
+	for _, pageSize := range []int{1, 50} {
+		bubble(t, func(t *testing.T, s *server) {
+			s.pageSize = pageSize
+			store := open(t, client{server: s})
+			for i := range 200 {
+				l := acquire(t, store, fmt.Sprint("response", i))
+				l.Rest, l.Value = time.Hour, strings.Repeat("x", 8<<10)
+				require.NoError(t, store.Release(t.Context(), l))
+			}
+			s.count()
+			use(t, open(t, client{server: s}), "new")
+			assert.LessOrEqual(t, s.count()["listed items"], 100, "pages of %d", pageSize)
+		})
+	}
 }
 
 func TestASweepPassesOverAFewItemsThatItMayNotDelete(t *testing.T) {
@@ -99,8 +141,9 @@ func TestASweepPassesOverAFewItemsThatItMayNotDelete(t *testing.T) {
 				use(t, store, fmt.Sprint("order", i))
 			}
 			time.Sleep(11 * time.Minute)
+			var calls atomic.Int64
 			tr := &trouble{method: "Delete", act: func() error {
-				if denied--; denied >= 0 {
+				if calls.Add(1) <= int64(denied) {
 					return casstore.ErrSetup
 				}
 				return nil

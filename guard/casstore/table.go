@@ -1,7 +1,6 @@
 package casstore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,11 +18,12 @@ type table struct {
 	key     func(name string) string
 	skew    time.Duration
 
-	reads, creations, updates, lists, jobLists, sweeps, deletions, watches operation
+	reads, creations, updates, lists, jobLists, sweeps, deletions, watches, watchTimes operation
 
 	refusals storekit.Expiring[refusal] // by key
 	clock    clock
 	resume   resume
+	deleting chan struct{} // It has one element for each item that a sweep is deleting.
 }
 
 // broken reports an answer that the contract of [Backend] rules out.
@@ -143,29 +143,4 @@ func (t *table) Write(ctx context.Context, row cas.Row, data []byte) (version st
 		t.resume.hurry()
 	}
 	return version, err
-}
-
-// watchedTable is the [cas.Watcher].
-type watchedTable struct {
-	*table
-	watcher Watcher
-}
-
-// Watch accepts an estimate of the time, since a waiter only decides when to ask again.
-func (t watchedTable) Watch(ctx context.Context, name string, each func(cas.Row)) error {
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	return storekit.Await(ctx, func() error {
-		return t.watcher.Watch(ctx, t.key(name), func(item Item) {
-			row, damaged := decode(item, name)
-			limited, cancel := storekit.Limit(ctx)
-			defer cancel()
-			now, err := run(limited, &t.watches, func() (time.Time, error) { return t.roughTimeOf(limited, item) })
-			if err = cmp.Or(damaged, err); err != nil {
-				stop(err)
-			} else if ctx.Err() == nil {
-				each(t.dated(row, item, now))
-			}
-		})
-	})
 }

@@ -45,7 +45,7 @@ func TestSweepGetsPastLeasesThatAnotherProgramHasTakenOver(t *testing.T) {
 			return answer(w, http.StatusOK, fmt.Sprintf(`{"metadata": {"continue": %q}, "items": [%s]}`, next, strings.Join(leases[first:end], ",")))
 		}
 		m.acquire(m.store(), "owner")
-		assert.Equal(m, want, deleted)
+		assert.ElementsMatch(m, want, deleted)
 		assert.Equal(m, 3, pages, "the sweep stops reading once it has 64 idle Leases")
 	})
 }

@@ -101,7 +101,7 @@ func (s *Store) do(ctx context.Context, name string, op *operation) result {
 		select {
 		case res := <-op.answer:
 			return res
-		case <-time.After(min(s.startWorker(name, b), time.Until(end))):
+		case <-time.After(min(s.startWorker(name, b, op.until), time.Until(end))):
 		case <-s.life.Done():
 			return result{err: storekit.Unavailable(context.Cause(s.life))}
 		case <-ctx.Done():
@@ -112,15 +112,19 @@ func (s *Store) do(ctx context.Context, name string, op *operation) result {
 	return result{err: storekit.Unavailable(storekit.ErrSilent)}
 }
 
-// startWorker starts one if b has none, or if they seem stuck. It returns when to look again.
-func (s *Store) startWorker(name string, b *batch) time.Duration {
+// startWorker starts one if b has none, or if they seem stuck. It returns when to look again. However slow the
+// last requests were, a holder keeps half of what its lease had left for a request of its own.
+func (s *Store) startWorker(name string, b *batch, leaseEnd time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(b.waiting) == 0 {
 		return storekit.CallLimit
 	}
-	patience := time.Duration(b.workers) * (overtakeAfter + time.Duration(max(4*s.trip.Load(), 2*s.attempt.Load())))
-	if left := patience - time.Since(b.began); left > 0 {
+	expected := time.Duration(int64(b.workers) * max(4*s.trip.Load(), 2*s.attempt.Load()))
+	if leaseEnd.After(time.Now()) {
+		expected = min(expected, leaseEnd.Sub(b.began)/2)
+	}
+	if left := time.Duration(b.workers)*overtakeAfter + expected - time.Since(b.began); left > 0 {
 		return left
 	}
 	b.workers, b.began = b.workers+1, time.Now()

@@ -17,6 +17,9 @@ import (
 func (s *Store) request(parent context.Context, call func(context.Context) error) error {
 	ctx, cancel := storekit.Limit(parent)
 	defer cancel()
+	if !Unattended(parent) { // A caller's context does not end with the store.
+		defer context.AfterFunc(s.life, cancel)()
+	}
 	err := context.Cause(s.life)
 	if err == nil && parent.Err() == nil {
 		if err = storekit.Call("panic", func() error { return call(ctx) }); err == nil {

@@ -25,14 +25,16 @@ type sweeper struct {
 	running chan struct{}             // It has one element for each sweep.
 }
 
-// sweepAfter follows an attempt to create a row. The first creation starts a sweep, since a short-lived process
-// makes no other. So does a lack of room. The caller does not wait, because a server may count freed room only later.
-func (s *Store) sweepAfter(created bool, err error) {
+// sweepDue follows an attempt to create a row. The first creation calls for a sweep, since a short-lived process
+// makes no other. So does a lack of room.
+func (s *Store) sweepDue(created bool, err error) bool {
 	last := s.sweeper.full.Load()
 	full := errors.Is(err, ErrFull) && (last == nil || time.Since(*last) >= fullPause) && s.sweeper.full.CompareAndSwap(last, new(time.Now()))
-	if due := full || created && s.sweeper.created.Add(1)%sweepEvery == 1; !due {
-		return
-	}
+	return full || created && s.sweeper.created.Add(1)%sweepEvery == 1
+}
+
+// startSweep does not wait, because a server may count freed room only later.
+func (s *Store) startSweep() {
 	select {
 	case s.sweeper.running <- struct{}{}:
 		go func() {

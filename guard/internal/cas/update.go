@@ -16,7 +16,8 @@ type update struct {
 	store *Store
 	name  string
 	ops   []*operation
-	last  Row // It has a record if this process has written one from which a release can start.
+	last  Row  // It has a record if this process has written one from which a release can start.
+	sweep bool // One is due. It begins after the answers, since its list could hold them up on a shared connection.
 }
 
 // answer sends the results of the operations for which done is true. It removes those, and the withdrawn ones.
@@ -28,6 +29,10 @@ func (u *update) answer(done func(*operation) bool) {
 		}
 		return op.withdrawn.Load()
 	})
+	if u.sweep && len(u.ops) == 0 {
+		u.sweep = false
+		u.store.startSweep()
+	}
 }
 
 // attempt reads and writes at most once.
@@ -140,7 +145,7 @@ func (u *update) write(row Row, data []byte, p Post) (written bool, err error) {
 		return err
 	})
 	if written = err == nil && row.Version != ""; creates {
-		s.sweepAfter(written, err)
+		u.sweep = s.sweepDue(written, err) || u.sweep
 	} else if row.Inbox = p.Receipts; written {
 		s.noteWritten(row, len(data))
 	}
