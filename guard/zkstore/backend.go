@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -22,7 +23,9 @@ const (
 	clockNode = "clock"
 	pageSize  = 32
 	keySize   = 40
-	largeNode = 4 << 10
+
+	// A page ends beyond that many bytes. Renewals share the connection, and wait for all that is on its way.
+	pageBytes = 64 << 10
 
 	// Every so many writes replace the child, because the numbers wrap around and -1 matches any.
 	writesPerChild = 1024
@@ -35,7 +38,7 @@ var isKey = regexp.MustCompile(`^[0-9a-f]{40}$`)
 // ZooKeeper's own versions start again after a deletion. So each write also checks the node's only child,
 // whose random name is the first line of the node's data. A version is that name and ZooKeeper's number.
 type backend struct {
-	conn *zk.Conn
+	session
 	root string
 	acl  []zk.ACL
 }
@@ -54,8 +57,8 @@ func (b *backend) Get(ctx context.Context, key string) (casstore.Item, error) {
 	return item, err
 }
 
-func (b *backend) Peek(ctx context.Context, key string) (casstore.Item, error) {
-	if err := awaitSession(ctx, b.conn); err != nil {
+func (b *backend) Peek(_ context.Context, key string) (casstore.Item, error) {
+	if err := b.awaitSession(); err != nil {
 		return casstore.Item{}, err
 	}
 	return b.read(key)
@@ -120,28 +123,27 @@ func (b *backend) List(ctx context.Context, cursor string) (items []casstore.Ite
 		cursor = strings.Join(slices.DeleteFunc(keys, func(key string) bool { return !isKey.MatchString(key) }), "")
 	}
 	n := min(len(cursor)/keySize, pageSize)
-	items, errs := make([]casstore.Item, n), make([]error, n)
+	items, errs, postponed := make([]casstore.Item, n), make([]error, n), make([]string, n)
 	var reads sync.WaitGroup
-	var large sync.Mutex // Renewals share the connection, and would have to wait for all that is on its way.
+	var total atomic.Int32
 	for i := range n {
 		reads.Go(func() {
 			key := cursor[i*keySize:][:keySize]
-			if _, stat, err := b.conn.Exists(b.path(key)); err == nil && stat.DataLength > largeNode {
-				large.Lock()
-				defer large.Unlock()
-			}
-			if items[i], errs[i] = b.read(key); errors.Is(errs[i], zk.ErrNoAuth) {
+			if _, stat, err := b.conn.Exists(b.path(key)); err == nil && total.Add(stat.DataLength)-stat.DataLength > pageBytes {
+				postponed[i] = key
+			} else if items[i], errs[i] = b.read(key); errors.Is(errs[i], zk.ErrNoAuth) {
 				items[i], errs[i] = casstore.Item{Key: key, Version: "?", Data: []byte{}}, nil // It is listed as foreign.
 			}
 		})
 	}
 	reads.Wait()
-	return slices.DeleteFunc(items, func(item casstore.Item) bool { return item.Version == "" }), cursor[n*keySize:], cmp.Or(errs...)
+	next = strings.Join(postponed, "") + cursor[n*keySize:]
+	return slices.DeleteFunc(items, func(item casstore.Item) bool { return item.Version == "" }), next, cmp.Or(errs...)
 }
 
 // Now is a write, because ZooKeeper tells the time only as that of a change.
-func (b *backend) Now(ctx context.Context) (time.Time, error) {
-	if err := awaitSession(ctx, b.conn); err != nil {
+func (b *backend) Now(_ context.Context) (time.Time, error) {
+	if err := b.awaitSession(); err != nil {
 		return time.Time{}, err
 	}
 	stat, err := b.conn.Set(b.path(clockNode), nil, -1)

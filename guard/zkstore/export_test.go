@@ -11,5 +11,5 @@ const DefaultSkew = defaultSkew
 
 // NewBackend returns the backend of a Store.
 func NewBackend(conn *zk.Conn, root string, acl []zk.ACL) casstore.Backend {
-	return &backend{conn: conn, root: root, acl: acl}
+	return &backend{session: session{conn: conn}, root: root, acl: acl}
 }

@@ -135,6 +135,61 @@ func TestAListOfLargeValuesHoldsUpNoOtherRequest(t *testing.T) {
 	}
 }
 
+// A page has 10 s, and cannot be cancelled.
+func TestPagesOfLargeValuesAreShortAndLeaveNothingOut(t *testing.T) {
+	conn := connect(t, sharedServer(t))
+	root := newRoot(t, conn, open)
+	var want, got []string
+	for i := range 80 {
+		want = append(want, fmt.Sprintf("%040x", i))
+		plant(t, conn, root+"/"+want[i], strings.Repeat("x", i%4*20<<10))
+	}
+	backend := zkstore.NewBackend(conn, root, open)
+	for cursor, more := "", true; more; more = cursor != "" {
+		items, next, err := backend.List(t.Context(), cursor)
+		require.NoError(t, err)
+		require.NotEmpty(t, items)
+		size := 0
+		for _, item := range items {
+			got, size = append(got, item.Key), size+len(item.Data)
+		}
+		assert.LessOrEqual(t, size, (64+60)<<10)
+		cursor = next
+	}
+	assert.ElementsMatch(t, want, got)
+}
+
+// setAll does what "setAcl -R" does in zkCli.sh.
+func setAll(t *testing.T, conn *zk.Conn, node string, acl []zk.ACL) {
+	children, _, err := conn.Children(node)
+	require.NoError(t, err)
+	_, err = conn.SetACL(node, acl, -1)
+	require.NoError(t, err)
+	for _, child := range children {
+		setAll(t, conn, node+"/"+child, acl)
+	}
+}
+
+func TestTheManualsStepsChangeOnePasswordAndKeepOtherUsers(t *testing.T) {
+	old, rotated, other := zk.DigestACL(zk.PermAll, "shop", "old"), zk.DigestACL(zk.PermAll, "shop", "new"), zk.DigestACL(zk.PermAll, "billing", "b")
+	admin := login(t, "billing:b")
+	root := newRoot(t, admin, slices.Concat(old, other))
+	use := func(credentials, name string, acl ...[]zk.ACL) error {
+		locks := newGuard(t, newStore(t, login(t, credentials), root, slices.Concat(acl...)))
+		return guard.Do(t.Context(), locks.Name(name), nothing)
+	}
+	require.NoError(t, use("shop:old", "first", old, other))
+	require.NoError(t, use("shop:old", "second", old, rotated, other))
+	setAll(t, admin, root, slices.Concat(old, rotated, other))
+	require.NoError(t, use("shop:new", "third", rotated, other))
+	setAll(t, admin, root, slices.Concat(rotated, other))
+	for _, name := range []string{"first", "second", "third"} {
+		require.NoError(t, use("shop:new", name, rotated, other))
+		require.NoError(t, use("billing:b", name, rotated, other))
+		require.ErrorContains(t, use("shop:old", name, old, other), "is denied")
+	}
+}
+
 func TestEveryNodeGetsTheACL(t *testing.T) {
 	acl := append(zk.DigestACL(zk.PermAll, "shop", "secret"), zk.DigestACL(zk.PermAll, "shop", "rotated")...)
 	conn := login(t, "shop:secret")
