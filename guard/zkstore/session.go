@@ -1,6 +1,7 @@
 package zkstore
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -69,7 +70,7 @@ func (s *session) probe() error {
 //
 // Source: 4lw.commands.whitelist, https://zookeeper.apache.org/doc/current/zookeeperAdmin.html
 func isReadOnly(server string) bool {
-	conn, err := net.DialTimeout("tcp", server, sessionWait)
+	conn, err := (&net.Dialer{Timeout: sessionWait}).DialContext(context.Background(), "tcp", server) // It serves many callers.
 	if err != nil {
 		return false
 	}

@@ -34,7 +34,8 @@ func TestASlowLookupIsNoClosedConnection(t *testing.T) {
 	conn, _, err := zk.Connect([]string{sharedServer(t)}, 30*time.Second, quiet, zk.WithHostProvider(slowHosts{sharedServer(t)}))
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
-	assert.NoError(t, guard.Do(t.Context(), newGuard(t, newStore(t, conn, root, open)).Name("report").Wait(time.Minute), nothing))
+	_, err = newStore(t, conn, root, open).Acquire(t.Context(), request("report", time.Minute))
+	assert.NoError(t, err)
 }
 
 func TestCallersShareTheProbesOfAnOutage(t *testing.T) {
