@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strconv"
 	"time"
 
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
@@ -49,10 +51,10 @@ func loadHistory(ctx context.Context, n Name) (history, error) {
 	}
 	record, ok := runs.Parse(saved.Value)
 	if !ok {
-		return history{}, invalid("OncePer(%q): the name has a saved value that is no record of runs", n.name)
+		return history{}, invalid("%s: the name has a saved value that is no record of runs", advice.Setting("OncePer", strconv.Quote(n.name)))
 	}
 	if record.Job != nil {
-		return history{}, invalid("OncePer(%q): package job runs this name; job.Forget frees it", n.name)
+		return history{}, invalid("%s: %v", advice.Setting("OncePer", strconv.Quote(n.name)), advice.NameOfJob.WithName(n.name))
 	}
 	now := time.Now()
 	return history{

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
@@ -108,7 +109,7 @@ func doOnJob(ctx context.Context, n guard.Name, fn func(context.Context) error) 
 // errNoJob says why a blank record cannot be changed.
 func (r record) errNoJob(n guard.Name) error {
 	if r.ofOncePer() {
-		return invalid("%q has only the record of OncePer; a schedule takes it over by its first due time", n)
+		return invalid("%q has only the record of %s; a schedule takes it over by its first due time", n, advice.Name("OncePer"))
 	}
 	return invalid("no job %q has a record in this store", n)
 }

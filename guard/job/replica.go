@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/runs"
 	"github.com/holdfast-go/holdfast/retry"
 )
@@ -183,8 +184,8 @@ func (r *replica) look(ctx context.Context) result {
 	}
 	r.saw(ctx, rec)
 	if until := rec.future(now); !until.IsZero() {
-		return result{record: rec, err: fmt.Errorf("%w: %q is recorded as done until %s, but it is %s; correct the clocks, then call job.Forget or holdfast jobs --forget",
-			errFuture, r.name, until.Format(time.RFC3339), now.Format(time.RFC3339))}
+		return result{record: rec, err: fmt.Errorf("%w: %q is recorded as done until %s, but it is %s; %v",
+			errFuture, r.name, until.Format(time.RFC3339), now.Format(time.RFC3339), advice.FutureRecord.WithName(r.name.String()))}
 	}
 	r.idle, r.version, r.unsaved = true, saved.Version, nil
 	return result{record: rec}

@@ -37,7 +37,7 @@ func (e every) String() string { return "@every " + time.Duration(e).String() }
 
 func (e every) check() error {
 	if d := time.Duration(e); d < 100*time.Millisecond || d > 366*24*time.Hour {
-		return invalid("interval %v: want 100ms to 8784h, as in job.Every(time.Hour) or \"@every 1h\"", d)
+		return invalid("interval %v: want 100ms to 8784h, as in \"@every 1h\"", d)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/probe"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/advice"
 )
 
 const settingsQuery = `SELECT VERSION(), @@innodb_flush_log_at_trx_commit, @@log_bin, @@sync_binlog, CONCAT(
@@ -40,10 +41,10 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	}
 	schema := guard.Finding{Topic: "schema", Text: "the table is " + layout}
 	if layout != "InnoDB with names as varbinary" {
-		schema.Err = fmt.Errorf("%w: %s; it must be as mysqlstore.Schema creates it", guard.ErrUnsupported, schema.Text)
+		schema.Err = fmt.Errorf("%w: %w: %s", guard.ErrUnsupported, advice.MySQLLayout, schema.Text)
 	} else if !migrated {
 		schema.Text += ", and lacks the column inbox"
-		schema.Advice = `run "holdfast schema --apply" or mysqlstore.Migrate; until then, callers of a busy name can be slow or lose their leases`
+		schema.Advice = advice.MySQLUpgrade.Error()
 	}
 	durable := guard.Finding{Topic: "persistence", Text: fmt.Sprintf("innodb_flush_log_at_trx_commit is %d and sync_binlog is %d", flush, syncBinlog)}
 	if flush == 0 || flush == 2 || binlog == 1 && syncBinlog != 1 {

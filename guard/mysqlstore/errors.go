@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/advice"
 )
 
 // The driver is not imported, so errors are recognized by their text.
@@ -17,7 +18,8 @@ var (
 	blocked    = regexp.MustCompile(`^Error 1205\b`)             // lock wait timeout
 	duplicate  = regexp.MustCompile(`^Error 1060\b`)             // column
 	noTable    = regexp.MustCompile(`^Error 1146\b`)
-	denied     = regexp.MustCompile(`^Error (1054|1142|1143)\b`)                                                                  // missing column or right
+	noColumn   = regexp.MustCompile(`^Error 1054\b`)
+	denied     = regexp.MustCompile(`^Error (1142|1143)\b`)                                                                       // missing right
 	refused    = regexp.MustCompile(`^Error (1044|1045|1046|1049|1130|1193|1231|1698|1820|1862|3118|3159|4151)\b`)                // login, database or parameter
 	full       = regexp.MustCompile(`^Error (1040|1203|1226)\b`)                                                                  // too many connections
 	mistyped   = regexp.MustCompile(`^Error (1064|1115|1229|1232|1238|1253|1273|1298)\b|^unknown collation|^this user requires `) // a parameter of the DSN
@@ -50,9 +52,11 @@ func (p *pool) classify(verb string, err error) error {
 		p.rights[verb].Accepted()
 		return nil
 	case matches(noTable, err):
-		return unprepared(&p.access, err)
+		return unprepared(&p.access, advice.MySQLSchema, err)
+	case matches(noColumn, err):
+		return unprepared(p.rights[verb], advice.MySQLLayout, err)
 	case matches(denied, err):
-		return unprepared(p.rights[verb], err)
+		return unprepared(p.rights[verb], advice.MySQLGrant, err)
 	case matches(refused, err), matches(mistyped, err):
 		return p.refusal(err) // The other connections stay, since they may be the only ones that work.
 	case !p.access.Worked() && !errors.As(err, new(connectorError)) && (matches(untrusted, err) || errors.Is(err, errCertificate)):
@@ -74,8 +78,8 @@ func (p *pool) refusal(err error) error {
 	return storekit.MaybeGranted(p.access.Refused(err)) // The statement may have been sent on another connection before.
 }
 
-func unprepared(a *storekit.Access, err error) error {
-	err = fmt.Errorf("run mysqlstore.Schema in a migration, and GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast: %w", err)
+func unprepared(a *storekit.Access, cure advice.Text, err error) error {
+	err = fmt.Errorf("%w: %w", cure, err)
 	if a.Passing() {
 		return err
 	}

@@ -110,7 +110,7 @@ func (p *pool) send(ctx context.Context, statement func(context.Context, *sql.Co
 		}
 		sent, cancel := context.WithTimeout(p.life, storekit.CallLimit)
 		err = statement(sent, conn)
-		if matches(refused, err) || matches(denied, err) {
+		if matches(refused, err) || matches(denied, err) || matches(noColumn, err) {
 			// A session keeps the expired password and the database-wide rights that it had at its login.
 			_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // This closes it.
 		}

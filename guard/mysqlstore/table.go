@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
@@ -108,7 +109,7 @@ func scan(rows *sql.Rows, name string) (row cas.Row, err error) {
 	delete(known, "inbox")
 	switch err = rows.Scan(targets...); {
 	case len(known) > 0:
-		return row, fmt.Errorf("%w: the table holdfast lacks columns; it must be as mysqlstore.Migrate creates it", guard.ErrUnsupported)
+		return row, fmt.Errorf("%w: %w: it lacks columns", guard.ErrUnsupported, advice.MySQLLayout)
 	case err != nil:
 		return row, err
 	case !primary: // Its rows may lag, and an administrator could still write them.

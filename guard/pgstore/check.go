@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/probe"
+	"github.com/holdfast-go/holdfast/internal/advice"
 )
 
 var _ guard.Checker = (*Store)(nil)
@@ -108,19 +109,21 @@ func (c *settings) replicasFinding() guard.Finding {
 
 func (c *settings) schemaFinding() guard.Finding {
 	f := guard.Finding{Topic: "schema", Text: "the locks are in the schema " + c.schema}
-	var advice []string
+	var steps []string
 	if c.schema == "" {
 		f.Text = "this store finds no table holdfast"
 	} else if !c.migrated {
-		advice = append(advice, "the functions are those of an older release, so run the migration in this schema")
+		steps = append(steps, advice.PostgresUpgrade.Error())
 	}
-	if c.others != "" {
+	cure := advice.PostgresSchema
+	if c.others != "" { // A migration would add a second table.
 		f.Text += "; there is a table holdfast in " + c.others
-		advice = append(advice, "processes exclude each other only within one table, so give them the same pgstore.InSchema or search_path")
+		cure = advice.PostgresOtherSchema
+		steps = append(steps, cure.Error())
 	}
-	f.Advice = strings.Join(advice, "; ")
+	f.Advice = strings.Join(steps, "; ")
 	if c.schema == "" {
-		f.Err = fmt.Errorf("%w: %s: %s", guard.ErrUnsupported, f.Text, schemaAdvice)
+		f.Err = fmt.Errorf("%w: %w: %s", guard.ErrUnsupported, cure, f.Text)
 	}
 	return f
 }

@@ -9,14 +9,10 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/advice"
 )
 
-const (
-	poolAdvice   = "behind PgBouncer, locks need a separate pool: give them a database alias or a user of their own"
-	schemaAdvice = "a table or function is missing. If any schema has the table holdfast, select that one with pgstore.InSchema or " +
-		"ALTER ROLE ... SET search_path, since a second table would admit a second holder. " +
-		"Then run the SQL of pgstore.Schema there in a migration (with InSchema, that of Store.Schema)"
-)
+const poolAdvice = "behind PgBouncer, locks need a separate pool: give them a database alias or a user of their own"
 
 var (
 	errSilent = fmt.Errorf("%w (%s)", storekit.ErrSilent, poolAdvice)
@@ -144,18 +140,18 @@ func (s *Store) explain(ctx context.Context, access *storekit.Access, err error)
 	case refusesLogin(err, unsent != nil):
 		return s.login.Refused(err)
 	case code == insufficientPrivilege && unsent == nil:
-		return access.Refused(err)
+		return access.Refused(fmt.Errorf("%w: %w", advice.PostgresGrant, err))
 	case slices.Contains(missing, code) && access.Passing():
 	case slices.Contains(missing, code):
-		return fmt.Errorf("%w: %s: %w", guard.ErrUnsupported, schemaAdvice, err)
+		return fmt.Errorf("%w: %w: %w", guard.ErrUnsupported, advice.PostgresSchema, err)
 	case strings.Contains(err.Error(), "unsupported startup parameter: search_path"):
-		return s.login.Refused(fmt.Errorf("behind PgBouncer use pgstore.InSchema or ALTER ROLE ... SET search_path: %w", err))
+		return s.login.Refused(fmt.Errorf("%w: %w", advice.PgBouncerSearchPath, err))
 	case strings.Contains(err.Error(), "bouncer config error"):
 		return s.setupError(fmt.Errorf("PgBouncer has no such database, or no user for it: %w", err))
 	case strings.Contains(err.Error(), "query_wait_timeout"):
 		err = fmt.Errorf("%w (%s)", err, poolAdvice)
 	case unprepared(err):
-		return fmt.Errorf("%w: behind PgBouncer pgx needs default_query_exec_mode=exec, and lib/pq binary_parameters=yes: %w", guard.ErrUnavailable, err)
+		return fmt.Errorf("%w: %w: %w", guard.ErrUnavailable, advice.PgBouncerStatements, err)
 	case unsent != nil && misconfigured(unsent):
 		return s.setupError(err)
 	case ctx.Err() != nil:

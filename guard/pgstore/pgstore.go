@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/advice"
 )
 
 const maxLabel = 128
@@ -70,7 +71,7 @@ func setUp(s *Store, open func() (*sql.DB, error), opts []Option) (*Store, error
 		opt(s)
 	}
 	if s.schema != "" && !schemaName.MatchString(s.schema) {
-		return nil, fmt.Errorf("%w: pgstore.InSchema: %q is not a lower-case SQL identifier", guard.ErrInvalid, s.schema)
+		return nil, fmt.Errorf("%w: %s: %q is not a lower-case SQL identifier", guard.ErrInvalid, advice.Name("pgstore.InSchema"), s.schema)
 	}
 	var err error
 	if s.pool, err = newPool(open); err != nil {

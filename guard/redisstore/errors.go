@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
+	"github.com/holdfast-go/holdfast/internal/advice"
 )
 
 // serverError is a [guard.ErrUnavailable] with what go-redis or the server said.
@@ -80,15 +81,13 @@ func explain(name string, err error) error {
 		return fmt.Errorf("%w: the server forbids a command in scripts, probably TIME, which every lock needs: %w", guard.ErrUnsupported, err)
 	}
 	if has(notACluster) {
-		return unavailable(name, fmt.Errorf("the server is not part of a Cluster, use redis.NewClient: %w", err), true)
+		return unavailable(name, fmt.Errorf("the server is not part of a Cluster, %w: %w", advice.RedisSingle, err), true)
 	}
 	if hasCode(err, unsupportedCodes) {
 		return fmt.Errorf("%w, want Redis %s or newer: %w", guard.ErrUnsupported, minVersion, err)
 	}
 	return unavailable(name, err, hasCode(err, permanentCodes))
 }
-
-const useClusterClient = "use a Cluster client (redis.NewClusterClient)"
 
 // explainRouting is explain for a request that may have gone to the wrong node.
 func (e *engine) explainRouting(ctx context.Context, name string, err error) error {
@@ -102,7 +101,7 @@ func (e *engine) explainRouting(ctx context.Context, name string, err error) err
 	case *redis.Client:
 		// A redirection to the client's own address means that a DNS name has followed a failover.
 		if addr, moved := redis.IsMovedError(err); moved && lane.Canonical(addr) != lane.Canonical(c.Options().Addr) {
-			return unavailable(name, fmt.Errorf("the server is a node of a Cluster, %s: %w", useClusterClient, err), true)
+			return unavailable(name, fmt.Errorf("the server is a node of a Cluster, %w: %w", advice.RedisCluster, err), true)
 		}
 	}
 	return explain(name, err)

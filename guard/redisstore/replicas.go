@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
+	"github.com/holdfast-go/holdfast/internal/advice"
 )
 
 const (
@@ -42,7 +43,7 @@ const (
 func Replicas(n int) Option {
 	return option(func(e *engine) error {
 		if n < 0 {
-			return fmt.Errorf("%w: Replicas(%d): want 0 or more", guard.ErrInvalid, n)
+			return fmt.Errorf("%w: %s: want 0 or more", guard.ErrInvalid, advice.Setting("Replicas", n))
 		}
 		e.replicas = n
 		return nil
@@ -59,7 +60,7 @@ func Replicas(n int) Option {
 func ReplicaTimeout(d time.Duration) Option {
 	return option(func(e *engine) error {
 		if d < time.Millisecond || d > maxReplicaTimeout || d%time.Millisecond != 0 {
-			return fmt.Errorf("%w: ReplicaTimeout(%v): want 1ms to %v in whole milliseconds", guard.ErrInvalid, d, maxReplicaTimeout)
+			return fmt.Errorf("%w: %s: want 1ms to %v in whole milliseconds", guard.ErrInvalid, advice.Setting("ReplicaTimeout", d), maxReplicaTimeout)
 		}
 		e.replicaTimeout = d
 		return nil
@@ -80,7 +81,8 @@ func (e *engine) awaitReplicas() error {
 	limit := cmp.Or(e.replicaTimeout, defaultReplicaTimeout)
 	if readTimeout > 0 {
 		if e.replicaTimeout > readTimeout/2 {
-			return fmt.Errorf("%w: ReplicaTimeout(%v): want at most half the client's ReadTimeout of %v", guard.ErrInvalid, limit, readTimeout)
+			return fmt.Errorf("%w: %s: want at most half the client's %s of %v",
+				guard.ErrInvalid, advice.Setting("ReplicaTimeout", limit), advice.Name("ReadTimeout"), readTimeout)
 		}
 		limit = max(min(limit, readTimeout/2), time.Millisecond) // WAIT takes 0 for no limit.
 	}

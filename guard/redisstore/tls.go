@@ -16,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
+	"github.com/holdfast-go/holdfast/internal/advice"
 )
 
 // Together the first two fit into the second that a call without waiting may take.
@@ -23,11 +24,6 @@ const (
 	suspectAfter = 200 * time.Millisecond // without an answer over TLS
 	probeLimit   = 500 * time.Millisecond // for each connection of a tlsProbe
 	verdictLife  = 5 * time.Second
-)
-
-var (
-	errWantsTLS = errors.New("the server expects TLS: use rediss:// or set TLSConfig")
-	errLacksTLS = errors.New("the server does not use TLS: use redis:// or remove TLSConfig")
 )
 
 // tlsProbe finds out whether only one of client and server uses TLS. The client's errors do not
@@ -74,7 +70,7 @@ func (e *engine) sendFirst(ctx context.Context, op *operation, name string, q *l
 	err := e.send(ctx, op, name, q, r)
 	if e.tls.config == nil && lane.IsBroken(err) || isPlainRefusal(err) {
 		_, why := await(ctx, func(context.Context) (struct{}, error) { return struct{}{}, e.tls.mismatch() })
-		if errors.Is(why, errWantsTLS) || errors.Is(why, errLacksTLS) {
+		if errors.Is(why, advice.RedisTLS) || errors.Is(why, advice.RedisNoTLS) {
 			return unavailable(name, why, true)
 		}
 	}
@@ -97,9 +93,9 @@ func (p *tlsProbe) mismatch() error {
 func (p *tlsProbe) run() error {
 	switch {
 	case p.config == nil && lane.IsBroken(p.try(ping)) && isTLSAnswer(p.try(p.handshake)) && lane.IsBroken(p.try(ping)):
-		return errWantsTLS
+		return advice.RedisTLS
 	case p.config != nil && p.try(ping) == nil && isNotUnderstood(p.try(p.handshake)) && p.try(ping) == nil:
-		return errLacksTLS
+		return advice.RedisNoTLS
 	}
 	return nil
 }

@@ -2,17 +2,18 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 	"github.com/holdfast-go/holdfast/internal/command/stores"
 )
@@ -103,25 +104,17 @@ type finding struct {
 	Error  string `json:"error"`
 }
 
-var replicasOption = regexp.MustCompile(`redisstore\.Replicas\((\d+)\)`)
-
-// describe adds the command's way to follow advice that is written for Go programs.
+// describe moves the advice that an error contains to the finding's own field.
 func describe(f guard.Finding) finding {
 	clean := func(s string) string { return cli.Plain(strings.Join(strings.Fields(cli.Redact(s)), " ")) }
-	advice := replicasOption.ReplaceAllString(f.Advice, "?replicas=$1 in the URL and $0 in Go")
-	d := finding{Status: "ok", Server: clean(f.Server), Topic: f.Topic, Text: clean(f.Text), Advice: clean(advice)}
+	d := finding{Status: "ok", Server: clean(f.Server), Topic: f.Topic, Text: clean(f.Text), Advice: clean(f.Advice)}
 	if f.Err != nil {
 		d.Status, d.Error = "error", clean(f.Err.Error())
 	} else if f.Advice != "" {
 		d.Status = "warning"
 	}
-	switch {
-	case strings.Contains(d.Advice, "the same pgstore.InSchema"): // A migration could add a second table.
-		d.Advice = strings.Replace(d.Advice, "pgstore.InSchema", "--schema, pgstore.InSchema", 1)
-	case d.Advice == "" && strings.Contains(d.Error, "SQLSTATE 42501"):
-		d.Advice = "the role needs CONNECT, USAGE on the schema, and GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast, holdfast_saved"
-	case strings.Contains(d.Advice+d.Error, ".Schema"):
-		d.Advice = strings.TrimPrefix(d.Advice+`; "holdfast schema --apply" runs the migration`, "; ")
+	if cure, ok := errors.AsType[advice.Text](f.Err); ok {
+		d.Advice, d.Error = cmp.Or(d.Advice, cure.Error()), strings.Replace(d.Error, cure.Error()+": ", "", 1)
 	}
 	return d
 }

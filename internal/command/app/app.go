@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/admin"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 	"github.com/holdfast-go/holdfast/internal/command/demo"
@@ -80,6 +81,7 @@ func Main(args []string) int {
 		return cli.Usage
 	}
 	cli.Hide(args...)
+	advice.ForCommand()
 	log.SetFlags(0) // The library's warnings, which go to slog.Default, should look like the command's own.
 	log.SetPrefix("holdfast: ")
 	if v, ok := findVerb(args[0]); ok {

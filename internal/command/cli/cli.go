@@ -20,9 +20,10 @@ const (
 	OK          = 0
 	Failed      = 1
 	Usage       = 64
-	Unavailable = 69 // the store could not be asked, or refused
-	Conflict    = 75 // held by another
-	Lost        = 79 // the lease ended before the command did
+	Unavailable = 69  // the store could not be asked, or refused
+	Conflict    = 75  // held by another
+	Lost        = 79  // the lease ended before the command did
+	TimedOut    = 124 // --timeout has ended the command; timeout(1) has the same code
 	CannotRun   = 126
 	NotFound    = 127
 	Signalled   = 128 // plus the number of the signal
@@ -46,7 +47,7 @@ func Warn(format string, args ...any) {
 
 // Fail writes a line for people to w and returns code.
 func Fail(w io.Writer, code int, format string, args ...any) int {
-	fmt.Fprintln(w, "holdfast:", withAdvice(Redact(fmt.Sprintf(format, args...))))
+	fmt.Fprintln(w, "holdfast:", Redact(fmt.Sprintf(format, args...)))
 	return code
 }
 

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/holdfast-go/holdfast/internal/advice"
 )
 
 // The usage string of a flag says how Parse treats its value. By default the value is cleaned, and
@@ -66,7 +68,7 @@ func ParseOnlyFlags(f *flag.FlagSet, args []string) error {
 func parseFlag(f *flag.FlagSet, args []string, seen map[string]string) ([]string, error) {
 	arg, rest := args[0], args[1:]
 	name, value, hasValue := strings.Cut(strings.TrimPrefix(arg[1:], "-"), "=")
-	if long, ok := flockNames[name]; ok {
+	if long, ok := flockNames[name]; ok && f.Lookup(name) == nil {
 		name = long
 	}
 	def := f.Lookup(name)
@@ -78,7 +80,8 @@ func parseFlag(f *flag.FlagSet, args []string, seen map[string]string) ([]string
 	case def == nil && len(arg) > 2 && flockGroup.MatchString(arg):
 		return append(splitGroup(arg), rest...), nil
 	case def == nil:
-		return nil, fmt.Errorf("flag provided but not defined: -%s", strings.TrimLeft(flagWord.FindString(arg), "-"))
+		name = strings.TrimLeft(flagWord.FindString(arg), "-")
+		return nil, fmt.Errorf("flag provided but not defined: -%s%s", name, advice.Spelling(name))
 	case hasValue:
 	case IsSwitch(def):
 		value = "true"

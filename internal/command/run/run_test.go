@@ -58,8 +58,8 @@ func TestUsageIsExplained(t *testing.T) {
 		{"part 2 is empty", "a/ -- true"},
 		{"HOLDFAST_REDIS", "x -- true"},
 		{"invalid URL scheme", "--redis http://localhost x -- true"},
-		{"Prefix", "--redis redis://localhost --prefix {} x -- true"},
-		{"Label", "--redis redis://localhost --label \x01 x -- true"},
+		{`--prefix "{}": want`, "--redis redis://localhost --prefix {} x -- true"},
+		{`--label "\x01": want`, "--redis redis://localhost --label \x01 x -- true"},
 	} {
 		p := clitest.Begin(t, strings.Fields(tc.args)...)
 		assert.Equal(t, cli.Usage, p.End(), tc.args)

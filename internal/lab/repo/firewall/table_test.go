@@ -18,7 +18,7 @@ const (
 	gRPC      = " google.golang.org/grpc google.golang.org/genproto/googleapis/rpc google.golang.org/protobuf"
 	etcd      = " go.etcd.io/etcd/api/v3 go.etcd.io/etcd/client/v3 google.golang.org/grpc"
 	system    = " golang.org/x/sys"
-	shipped   = " internal/command/... internal/kubeclient internal/runs"
+	shipped   = " internal/command/... internal/advice internal/kubeclient internal/runs"
 )
 
 // The first row that fits counts. Packages of rows may be missing, but no package
@@ -30,10 +30,11 @@ var table = []row{
 	{"fence/redisfence", "guard fence" + goRedis, ""},
 	{"retry", backoff, "one set of schedules, from outside"},
 
-	{"guard", "guard/internal/... internal/runs fence retry" + system, "closures know stores through Store alone; no client, no telemetry, no transport"},
+	{"guard", "guard/internal/... internal/advice internal/runs fence retry" + system, "closures know stores through Store alone; no client, no telemetry, no transport"},
 	{"guard/internal/renew", system, "it knows no store and no line"},
 	{"guard/internal/jsonvalue", "", "it converts values and knows no lock"},
 	{"internal/runs", "fence", "a stored format that guard writes and the tools read"},
+	{"internal/advice", "", "it words errors for Go programs and for the command"},
 	{"guard/internal/mirror", "fence", "it only defines an operation of redlock's nodes"},
 	{"guard/internal/storekit", "guard retry", "the rules of the contract; it knows no server"},
 	{"guard/internal/safesql", "guard/internal/storekit", "it wraps any driver and knows no lock"},
@@ -42,15 +43,15 @@ var table = []row{
 	{"guard/internal/cas", "guard guard/internal/record fence internal/runs guard/internal/storekit", "it knows no server"},
 	{"guard/casstore", "guard guard/internal/cas guard/internal/record guard/internal/probe guard/internal/storekit fence internal/runs", "it knows no server"},
 	{"guard/zkstore", "guard guard/casstore github.com/go-zookeeper/zk", "it proves that the exported API is enough"},
-	{"guard/mysqlstore", "guard guard/internal/cas guard/internal/probe internal/runs guard/internal/storekit guard/internal/safesql", "database/sql is the interface to every driver"},
+	{"guard/mysqlstore", "internal/advice guard guard/internal/cas guard/internal/probe internal/runs guard/internal/storekit guard/internal/safesql", "database/sql is the interface to every driver"},
 	{"guard/kubestore", "guard guard/casstore guard/internal/probe internal/kubeclient guard/internal/storekit", "net/http is the interface to client-go"},
 	{"internal/kubeclient", "", "kubestore and the command share it"},
-	{"guard/job", "guard fence retry internal/runs github.com/robfig/cron/v3", "a verb needs only the exported API of guard; the stored format is shared with OncePer"},
+	{"guard/job", "internal/advice guard fence retry internal/runs github.com/robfig/cron/v3", "a verb needs only the exported API of guard; the stored format is shared with OncePer"},
 	{"guard/redlock", "guard guard/internal/probe guard/internal/mirror fence internal/runs guard/internal/storekit", "one store made of several"},
 	{"guard/memstore", "guard guard/internal/record guard/internal/probe guard/internal/mirror fence retry guard/internal/storekit" + system, "tests of users run with it and should build fast"},
-	{"guard/redisstore", "guard/internal/probe guard/internal/mirror guard fence guard/redisstore/internal/lane internal/runs guard/internal/storekit" + goRedis, ""},
+	{"guard/redisstore", "internal/advice guard/internal/probe guard/internal/mirror guard fence guard/redisstore/internal/lane internal/runs guard/internal/storekit" + goRedis, ""},
 	{"guard/redisstore/internal/lane", "guard/internal/storekit" + goRedis, ""},
-	{"guard/pgstore", "guard guard/internal/probe fence internal/runs guard/internal/storekit guard/internal/safesql", "database/sql is the interface to every driver"},
+	{"guard/pgstore", "internal/advice guard guard/internal/probe fence internal/runs guard/internal/storekit guard/internal/safesql", "database/sql is the interface to every driver"},
 	{"guard/etcdstore", "guard fence guard/internal/probe guard/internal/storekit internal/runs" + etcd, "a release freezes the internal names that it uses"},
 	{"guard/etcdstore/cmd/holdfast", "guard guard/etcdstore internal/command/app internal/command/stores go.uber.org/zap" + etcd, "see etcdstore"},
 	{"guard/etcdstore/internal/etcdtest", "internal/testenv/..." + etcd, "test code"},
@@ -63,7 +64,7 @@ var table = []row{
 
 	{"internal/command/clitest", "internal/..." + goRedis + testify, "test code"},
 	{"internal/command/demo", "fence/... guard/... middleware/lockpage" + shipped + goRedis, "it shows the page"},
-	{"internal/command/stores", "fence guard/... retry internal/command/cli internal/kubeclient github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql" + goRedis, "the one package that chooses drivers"},
+	{"internal/command/stores", "internal/advice fence guard/... retry internal/command/cli internal/kubeclient github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql" + goRedis, "the one package that chooses drivers"},
 	{"internal/command/...", "fence/... guard/... retry" + shipped + goRedis + system, ""},
 	{"cmd/...", "internal/command/app", "guard/etcdstore builds the same command"},
 

@@ -1,0 +1,92 @@
+package advice
+
+import "fmt"
+
+// Each of these has a test that follows the command's wording and sees the error go.
+
+// Advice for databases.
+var (
+	PostgresSchema = Text{
+		"a table or function is missing. If any schema has the table holdfast, select that one with pgstore.InSchema or " +
+			"ALTER ROLE ... SET search_path, since a second table would admit a second holder. " +
+			"Then run the SQL of pgstore.Schema there in a migration (with InSchema, that of Store.Schema)",
+		`a table or function is missing, which "holdfast schema --apply" creates. If any schema has the table holdfast, ` +
+			"select that one with --schema, since a second table would admit a second holder",
+	}
+	PostgresUpgrade = Text{
+		"the functions are those of an older release, so run the migration in this schema",
+		`the functions are those of an older release, so run "holdfast schema --apply"`,
+	}
+	PostgresOtherSchema = Text{
+		"processes exclude each other only within one table, so give them the same pgstore.InSchema or search_path",
+		"processes exclude each other only within one table, so give them the same --schema or search_path",
+	}
+	PostgresGrant = Text{
+		"the role needs USAGE on the schema, and GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast, holdfast_saved",
+		`as the owner of the tables, run "GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast, holdfast_saved TO role" ` +
+			"for this role, which also needs CONNECT, and USAGE on the schema",
+	}
+	PgBouncerSearchPath = Text{
+		"behind PgBouncer use pgstore.InSchema or ALTER ROLE ... SET search_path",
+		"behind PgBouncer, replace search_path in the URL by --schema",
+	}
+	PgBouncerStatements = Text{
+		"behind PgBouncer pgx needs default_query_exec_mode=exec, and lib/pq binary_parameters=yes",
+		"behind PgBouncer, add default_query_exec_mode=exec to the URL",
+	}
+	MySQLSchema = Text{
+		"run mysqlstore.Migrate in a migration, and GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast",
+		`the table is missing, which "holdfast schema --apply" creates`,
+	}
+	MySQLUpgrade = Text{
+		`run "holdfast schema --apply" or mysqlstore.Migrate; until then, callers of a busy name can be slow or lose their leases`,
+		`run "holdfast schema --apply"; until then, callers of a busy name can be slow or lose their leases`,
+	}
+	MySQLLayout = Text{
+		"the table holdfast must be as mysqlstore.Migrate creates it",
+		`the table holdfast has another layout; if no program uses it, drop it and run "holdfast schema --apply"`,
+	}
+	MySQLGrant = Text{
+		"GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast to this user; mysqlstore.Migrate creates the table",
+		`as an administrator, run "GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast TO user" for this user, once the table exists`,
+	}
+	MySQLNameless = Text{
+		Command: "if this is a certificate that MySQL has generated, add ssl-mode=VERIFY_CA to the URL to verify only its CA",
+	}
+)
+
+// Advice for Redis.
+var (
+	RedisCluster = Text{"use a Cluster client (redis.NewClusterClient)", "give one --store for a Cluster, since several make a Redlock"}
+	RedisSingle  = Text{"use redis.NewClient", "remove addr from the URL"}
+	RedisTLS     = Text{"the server expects TLS: use rediss:// or set TLSConfig", "the server expects TLS: use rediss://"}
+	RedisNoTLS   = Text{"the server does not use TLS: use redis:// or remove TLSConfig", "the server does not use TLS: use redis://"}
+	RedisMaxTTL  = Text{
+		"raise redisstore.MaxTTL ({}) for all programs that use this Redis",
+		"pass --ttl {}, or raise ?max_ttl= in each URL and for all programs that use this Redis",
+	}
+	RedisReplicas = Text{
+		"use redisstore.Replicas({}), or a failover can let a second holder in",
+		"add ?replicas={} to the URL, or a failover can let a second holder in",
+	}
+)
+
+// Advice for jobs.
+var (
+	NameOfJob = Text{
+		"package job runs this name; job.Forget frees it",
+		`this name belongs to "holdfast job"; stop that, and free the name with "holdfast jobs --forget {}"`,
+	}
+	NameOfOnce = Text{
+		Command: `this name belongs to "holdfast once", whose last run "holdfast show {}" prints`,
+	}
+	FutureRecord = Text{
+		"correct the clocks, then call job.Forget or holdfast jobs --forget",
+		`correct the clocks, then run "holdfast jobs --forget {}"`,
+	}
+)
+
+// CoolDown is the advice for a name that stays taken without a holder.
+func CoolDown(name string, token int64) Text {
+	return Text{Command: fmt.Sprintf(`"holdfast unlock {} --token %d" frees it now`, token)}.WithName(name)
+}
