@@ -106,6 +106,7 @@ func (r *replica) call(ctx context.Context, noted record, open runs.Open, overru
 	running, returned := context.WithCancel(context.WithoutCancel(ctx))
 	defer returned()
 	due, done := r.local(noted.Last().Due), make(chan outcome, 1)
+	work, leftover := runs.WatchLeftover(guard.ReadOnly(ctx, r.name))
 	go func() {
 		err := errors.New("the function called runtime.Goexit")
 		defer func() {
@@ -115,7 +116,7 @@ func (r *replica) call(ctx context.Context, noted record, open runs.Open, overru
 			done <- r.judge(ctx, err)
 			returned()
 		}()
-		err = r.fn(guard.ReadOnly(ctx, r.name), due)
+		err = r.fn(work, due)
 	}()
 	for closed, cancelled := r.name.Closed(), r.caller.Done(); ; {
 		select {
@@ -125,6 +126,10 @@ func (r *replica) call(ctx context.Context, noted record, open runs.Open, overru
 			noted = overrunning(noted)
 			_ = noted.save(ctx, r.name) // The outcome follows if the lease lasts.
 			continue
+		case processes := <-leftover:
+			noted = noted.clone()
+			noted.Runs[0].Leftover = processes
+			_ = noted.save(running, r.name) // Without the note the job is overdue two minutes later.
 		case <-closed:
 			closed = nil
 		case <-cancelled:

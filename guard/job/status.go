@@ -31,7 +31,7 @@ const (
 	Unknown   State = "unknown"  // The store has lost the record that said how they went, or whether a pause is over.
 
 	Scheduled State = "scheduled" // The first due time is still to come.
-	Overdue   State = "overdue"   // A due time has waited for more than 2 minutes.
+	Overdue   State = "overdue"   // A due time has waited for more than 2 minutes, or waits for a process that "holdfast job" has left behind.
 	Future    State = "future"    // A clock that was over 15 minutes ahead has used up due times.
 )
 
@@ -81,7 +81,7 @@ type Attempt struct {
 	Token  fence.Token `json:"token,omitempty"`
 	Began  time.Time   `json:"began"`
 	Ended  time.Time   `json:"ended,omitzero"`  // for a process that died, when that was recorded
-	Error  string      `json:"error,omitempty"` // its first 256 bytes
+	Error  string      `json:"error,omitempty"` // its first 256 bytes; during a run, the processes that its command has left behind
 
 	Stopped bool `json:"stopped,omitempty"` // An orderly stop has interrupted it, see MaxInterruptions.
 
@@ -189,7 +189,7 @@ func summarize(name string, r record, now time.Time) Info {
 		info.State = Unknown
 	case r.paused():
 		info.State = Paused
-	case reached(info.Next, now.Add(-overdueAfter-1)):
+	case reached(info.Next, now.Add(-overdueAfter-1)), reached(info.Next, now) && r.running() && r.Last().Leftover != "":
 		info.State = Overdue
 	case last.State != "":
 		info.State = last.State
@@ -204,6 +204,9 @@ func attemptOf(run runs.Run) Attempt {
 		State: State(run.State), Due: run.Due, Number: run.Attempt, Manual: run.Manual, Holder: run.Holder, Token: run.Token,
 		Began: run.Began, Ended: run.Ended, Error: run.Error, Missed: run.Missed, FirstDue: run.FirstDue, AtLeast: run.AtLeast,
 		Stopped: run.Stopped && run.State == runs.Dead,
+	}
+	if run.State == runs.Running && run.Leftover != "" {
+		a.Error = runs.Shorten("the command has ended, but left behind " + run.Leftover)
 	}
 	if run.Manual {
 		a.Repeat, a.FirstDue = run.Scheduled(), time.Time{}

@@ -67,6 +67,7 @@ type Run struct {
 	Manual   bool      `json:"manual,omitempty"`
 	Overran  bool      `json:"overran,omitempty"`         // MaxHold is about to end the lease.
 	Stopped  bool      `json:"stopped,omitempty"`         // An orderly stop has interrupted it, or is about to.
+	Leftover string    `json:"leftover,omitempty"`        // The command has ended, and these processes keep the run going.
 	Missed   int       `json:"missed,omitempty"`          // how many due times from FirstDue to Due
 	AtLeast  bool      `json:"missed_at_least,omitempty"` // There were too many to count.
 	Offset   string    `json:"offset,omitempty"`          // of Due in the schedule's zone, such as "+01:00"

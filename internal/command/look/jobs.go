@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"github.com/holdfast-go/holdfast/guard/job"
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 const jobsUsage = `usage: holdfast jobs [flags] [PATTERN]        list the jobs and how they went
@@ -38,7 +40,8 @@ Otherwise it is
   missed    its last due time was left out
   unknown   the store lost the record that said how its last due time went, or whether
             its pause is over; then use --pause or --resume
-  overdue   a due time has waited for more than 2 minutes
+  overdue   a due time has waited for more than 2 minutes, or waits for a process
+            that the last run has left behind
   future    a clock that was ahead has used up due times; correct it and use --forget
 
 Exit codes:
@@ -56,11 +59,8 @@ func (c *command) jobs(ctx context.Context) (int, error) {
 	switch {
 	case err != nil:
 		return cli.OK, err
-	case len(found) == 0 && (c.pause || c.resume):
-		return cli.Failed, fmt.Errorf("no job %q has a record on this server and under this prefix; "+
-			"after a move from once or OncePer it gets one by its first due time", c.arg)
 	case len(found) == 0 && (c.changes() || c.check && c.arg != "*"):
-		return cli.Failed, fmt.Errorf("no job %q has a record on this server and under this prefix", c.arg)
+		return cli.Failed, c.noJob(ctx)
 	case len(found) == 0:
 		fmt.Fprintln(c.hints, "No jobs found.")
 		return cli.OK, nil
@@ -72,6 +72,9 @@ func (c *command) jobs(ctx context.Context) (int, error) {
 	}
 	var unhealthy []string
 	for _, info := range found {
+		if last := info.Last(); last.State == job.Running && last.Error != "" {
+			cli.Warn("%s", plain(fmt.Sprintf(`%s on %s: %s; end that, or give "holdfast job" a --timeout`, info.Name, last.Holder, last.Error)))
+		}
 		if !info.State.Healthy() {
 			unhealthy = append(unhealthy, plain(fmt.Sprintf("%s (%s)", info.Name, info.State)))
 		}
@@ -80,6 +83,14 @@ func (c *command) jobs(ctx context.Context) (int, error) {
 		return cli.Failed, fmt.Errorf("not healthy: %s", strings.Join(unhealthy, ", "))
 	}
 	return cli.OK, nil
+}
+
+// noJob says why a name or pattern has no job.
+func (c *command) noJob(ctx context.Context) error {
+	if saved, _, _ := c.loadJob(ctx, c.arg); runs.IsRecord(saved.Value) {
+		return fmt.Errorf("%q is no job: %w; after a move from once it becomes one by its first due time", c.arg, advice.NameOfOnce.WithName(c.arg))
+	}
+	return fmt.Errorf("no job %q has a record on this server and under this prefix", c.arg)
 }
 
 // findJobs scans the store only for a pattern, so that a frequent check of one job is cheap.

@@ -8,13 +8,15 @@ import (
 	"strconv"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
 // command is the process that runs under the lock, with all that it has started.
 type command struct {
 	process *os.Process
-	witness *witness           // the first one, see pass
+	witness witnesses          // the first ones, see pass
 	others  map[int]bool       // children that we had before
 	status  syscall.WaitStatus // of process; for whoever has seen ended
 	ended   chan struct{}      // closed when process has ended
@@ -36,7 +38,7 @@ func start(path string, args []string) (*command, error) {
 	}
 	// Before the command, which may ask for the keyboard at once: the system would stop us, and our
 	// shell would not hear of it while we start a process.
-	c.witness = newWitness()
+	c.witness = newWitnesses()
 	attr := &os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}}
 	var err error
 	c.process, err = os.StartProcess(path, args, attr)
@@ -84,17 +86,27 @@ func (c *command) result() (code int, by syscall.Signal) {
 // signalAll sends s to the command and to all that it has started, also to what starts
 // meanwhile.
 func (c *command) signalAll(s syscall.Signal) {
-	_ = c.process.Signal(s)
-	told := map[int]bool{c.process.Pid: true}
+	c.signalEach(s, func(process) bool { return true })
 	if os.Getpid() == 1 && len(c.family()) == 0 { // of a container whose /proc tells nothing
 		_ = syscall.Kill(-1, s) // all but us
 	}
+}
+
+// signalEach is signalAll for the processes that match. Those outside our group are also continued,
+// since no shell does that after the terminal has stopped them.
+func (c *command) signalEach(s syscall.Signal, matches func(process) bool) {
+	if leader := (process{pid: c.process.Pid}); matches(leader) && c.process.Signal(s) == nil && leader.apart() {
+		_ = c.process.Signal(syscall.SIGCONT)
+	}
+	told := map[int]bool{c.process.Pid: true}
 	for more := true; more; {
 		more = false
 		for _, p := range c.family() {
-			if !told[p.pid] {
+			if !told[p.pid] && matches(p) {
 				told[p.pid], more = true, true
-				_ = syscall.Kill(p.pid, s)
+				if syscall.Kill(p.pid, s) == nil && p.apart() {
+					_ = syscall.Kill(p.pid, syscall.SIGCONT)
+				}
 			}
 		}
 	}
@@ -104,5 +116,13 @@ func (c *command) signalAll(s syscall.Signal) {
 type process struct {
 	pid, parent int
 	name        string
-	dead        bool // and not reaped yet
+	dead        bool   // and not reaped yet
+	ignored     uint64 // Bit n-1 is set if the process ignores signal n.
+}
+
+// apart reports whether p has left our process group, as GNU timeout and daemons do.
+func (p process) apart() bool {
+	ours, _ := unix.Getpgid(0) // It fails only for a process that does not exist.
+	group, err := unix.Getpgid(p.pid)
+	return err == nil && group != ours
 }

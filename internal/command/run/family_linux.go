@@ -44,13 +44,14 @@ func readProcess(id string) (p process, ok bool) {
 		return p, false // it has ended
 	}
 	start, end := strings.Index(string(stat), "("), strings.LastIndex(string(stat), ")")
-	if start < 0 || end < start || end+3 > len(stat) {
+	const state, parent, sigignore = 0, 1, 30 // Source: proc_pid_stat(5), fields 3, 4 and 33
+	fields := strings.Fields(string(stat[end+1:]))
+	if start < 0 || end < start || len(fields) <= sigignore {
 		return p, false
 	}
-	state, rest, _ := strings.Cut(string(stat[end+1:])[1:], " ")
-	parent, _, _ := strings.Cut(rest, " ")
 	p.pid, _ = strconv.Atoi(id)
-	p.parent, err = strconv.Atoi(parent)
-	p.name, p.dead = string(stat[start+1:end]), state == "Z" || state == "X"
+	p.ignored, _ = strconv.ParseUint(fields[sigignore], 10, 64)
+	p.parent, err = strconv.Atoi(fields[parent])
+	p.name, p.dead = string(stat[start+1:end]), fields[state] == "Z" || fields[state] == "X"
 	return p, err == nil
 }

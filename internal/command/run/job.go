@@ -46,10 +46,14 @@ Flags:
   --repeat         like --now, but run the last due time that did not succeed again.
                    Its success cancels a pending retry.
   --due TIME       with --repeat: this due time instead, as in 2027-01-15T02:30:00+01:00
+  --timeout D      end an attempt and all that it has started after D; it has then failed
   --ttl D, --label TEXT   as for "holdfast run"
 
 The command sees the variables of "holdfast run", HOLDFAST_DUE (RFC 3339 in the zone
 of the schedule; the same for all attempts) and HOLDFAST_ATTEMPT (from 1).
+
+A run lasts until all that it has started has ended, so a daemon blocks later runs
+until --timeout ends it. "holdfast jobs --check" names it, and fails once a run is due.
 
 In a run, signals and a lost lock reach the command as under "holdfast run". After
 TERM, INT, QUIT, or a HUP that ends the command, holdfast exits as the command did,
@@ -65,6 +69,7 @@ Exit codes:
   69   the store refused; with --once, --now or --repeat also if it was silent for 30 s
   75   --once, --now, --repeat: the lock did not become free
   79   --once, --now, --repeat: the lease was lost before the outcome was recorded
+  124  --once, --now, --repeat: --timeout has ended the last attempt
   126  the command cannot be started; 127: there is no such command
 ` + stores.Help
 
@@ -154,8 +159,10 @@ func (j *jobOptions) resolve(f *flag.FlagSet) error {
 		return fmt.Errorf("--catch-up %v: want at least 1s, as in --catch-up 1h", j.catchUp)
 	}
 	zone, err := time.LoadLocation(j.tz)
-	if err != nil || j.tz == "" || j.tz == "Local" || j.tz == "localtime" {
+	if j.tz == "" || j.tz == "Local" || j.tz == "localtime" {
 		return fmt.Errorf("--tz %q: want a zone that is the same on every machine, as in --tz Europe/Berlin", j.tz)
+	} else if err != nil {
+		return fmt.Errorf("--tz %q: unknown zone; case matters, as in --tz Europe/Berlin, America/New_York or UTC", j.tz)
 	}
 	if words := strings.Fields(j.cron); len(words) > 0 && strings.EqualFold(words[0], "@every") {
 		d, err := cli.ParseDuration(strings.Join(words[1:], " "))
@@ -194,8 +201,14 @@ func (j *jobOptions) stays() bool { return !j.once && !j.now && !j.repeat }
 
 // zoneInDoubt reports whether cron, which uses the local zone, may mean other times than the schedule.
 func (j *jobOptions) zoneInDoubt() bool {
-	_, offset := time.Now().Zone()
-	return j.once && !j.given["tz"] && offset != 0 && !strings.Contains(j.cron, "@every")
+	_, january := time.Date(time.Now().Year(), time.January, 1, 0, 0, 0, 0, time.Local).Zone()
+	_, july := time.Date(time.Now().Year(), time.July, 1, 0, 0, 0, 0, time.Local).Zone()
+	return j.once && !j.given["tz"] && (january != 0 || july != 0) && !strings.Contains(j.cron, "@every")
+}
+
+// cronIsCut reports whether --cron is only the first word of a schedule.
+func (j *jobOptions) cronIsCut() bool {
+	return len(strings.Fields(j.cron)) == 1 && (j.cron[0] != '@' || strings.EqualFold(j.cron, "@every"))
 }
 
 // jobError drops the prefix of package job, since the verb's messages begin with the same word.

@@ -17,9 +17,8 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
-
-var errLeaseEnded = errors.New("the command was terminated because its lease was lost or could not be renewed")
 
 // jobRunner is one "holdfast job" process.
 type jobRunner struct {
@@ -48,7 +47,7 @@ func (o options) runJob() int {
 		return cli.Fail(os.Stderr, cli.Usage, "job: %v", err)
 	}
 	if o.job.zoneInDoubt() {
-		events.log("--cron is read in UTC, which is not the zone of this machine; set --tz")
+		events.log("--cron is read in UTC, which differs from this machine's zone for all or part of the year; set --tz")
 	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
@@ -126,11 +125,8 @@ func (r *jobRunner) runCommand(work context.Context, due time.Time, signals <-ch
 	if err != nil {
 		return attemptResult{code: cli.CannotRun, err: err}
 	}
-	code, by, told := r.supervise(l, cmd, signals)
-	if told {
-		return attemptResult{code: code, err: errLeaseEnded}
-	}
-	return attemptResult{code: code, by: by, err: exitError(code, by)}
+	code, by, err := r.supervise(l, cmd, signals, func(processes string) { runs.NoteLeftover(work, processes) })
+	return attemptResult{code: code, by: by, err: err}
 }
 
 // exit turns the error of schedule into an exit code, and the signal to end by.

@@ -17,7 +17,7 @@ Flags:
   --every D      the period of the schedule: 1h, 1d, 4w for a monthly job; 1s to 366d.
                  The next run may start after a cool-down of nine tenths of it, so
                  clocks may differ by a twelfth of it.
-  --ttl D, --label TEXT   as for "holdfast run"
+  --timeout D, --ttl D, --label TEXT   as for "holdfast run"
 
 Every run uses up its period, whether it succeeds, fails, or the machine crashes. A run
 that takes longer than the period is not doubled. A changed --every applies at once.
@@ -34,7 +34,7 @@ a run, holdfast retries for up to a minute and then exits with 75.
 "holdfast job" also makes up missed runs and repeats interrupted ones.
 
 All else is as for "holdfast run": the environment, signals, and the exit codes 64, 69,
-79, 126 and 127. It warns of a Redis that may evict keys.
+79, 124, 126 and 127. It warns of a Redis that may evict keys.
 ` + stores.Help
 
 // Once runs "holdfast once" with args and returns the exit code.

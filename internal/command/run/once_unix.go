@@ -4,6 +4,7 @@ package run
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"syscall"
@@ -25,14 +26,13 @@ func (o options) oncePer(name guard.Name, path string, signals <-chan os.Signal,
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		var told bool
-		code, by, told = o.execute(lease{name.String(), fence.From(work), work.Done(), until}, path, signals)
-		if told { // The error goes into the record of the run.
-			err := fmt.Errorf("the command was terminated because the lease on %q was lost or could not be renewed (it ended with %d)", name, code)
+		var err error
+		code, by, err = o.execute(lease{name.String(), fence.From(work), work.Done(), until}, path, signals)
+		if errors.Is(err, errLeaseEnded) {
+			err = fmt.Errorf("the command was terminated because the lease on %q was lost or could not be renewed (it ended with %d)", name, code)
 			code, by = cli.Fail(os.Stderr, cli.Lost, "once: %v", err), 0
-			return err
 		}
-		return exitError(code, by)
+		return err // It goes into the record of the run.
 	})
 	if err != nil && (!ran || ctx.Err() != nil) {
 		return o.refused(name, err)

@@ -12,6 +12,8 @@ import (
 	"flag"
 	"fmt"
 	"math"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -36,13 +38,15 @@ Flags:
   -s, --shared        hold it together with other shared holders, as readers do
   --at-most N         hold it as one of at most N. Like --shared, this gives no
                       HOLDFAST_TOKEN and does not work on a Redlock or Kubernetes.
+  --timeout D         end the command and all that it has started after D: TERM, and
+                      KILL 5s later. Without --wait, D also limits the wait for the lock.
   --ttl D             length of the lease, 1s to 24h; default 30s. It is renewed
                       while the command runs. After a crash of the machine the
                       lock stays taken for at most this long.
   --label TEXT        who holds the lock, for others to see; default host:pid
 
 D is a duration such as 30s, "5 min", 1.5h, 1d or 2w. Only --wait takes a bare
-number, as seconds.
+number, as seconds. As in flock, --timeout with a bare number means --wait.
 
 The command runs as without holdfast: with the same terminal, open files and
 process group. It sees HOLDFAST_NAME, HOLDFAST_TOKEN (the fencing token: a number
@@ -50,8 +54,9 @@ that rises from holder to holder) and HOLDFAST_UNTIL (when the lease ends unless
 is renewed, RFC 3339).
 
 The lock is held until the command and all that it has started have ended, daemons
-too. A signal that is sent to holdfast alone is passed on: TERM, INT and QUIT to all
-of them, HUP, USR1 and USR2 to the command.
+too. TERM, INT and QUIT reach all of them, in whatever process group; those that
+ignore INT or QUIT get TERM once the command has ended. HUP, USR1 and USR2 go to the
+command, or to all of them if they were sent to the process group.
 
 When the lease cannot be renewed, or is found lost, all of them get TERM a quarter
 of the TTL (at most 5s) ahead of the lease's end, and KILL before the end. Elsewhere
@@ -67,6 +72,7 @@ Exit codes:
   69   the store did not answer for 30 s, or refused: the command did not run
   75   another holds the lock: the command did not run (--conflict-exit)
   79   the lease was lost, or could not be renewed, before the command had ended
+  124  --timeout has ended the command
   126  the command cannot be started; 127: there is no such command
   128+N  signal N came while waiting for the lock: the command did not run
 After HUP, INT, TERM and KILL holdfast ends by the same signal, as the command did.
@@ -79,6 +85,7 @@ type options struct {
 	atMost                    int
 	wait, ttl                 time.Duration // wait: -1 for no limit, 0 for not at all
 	every                     time.Duration // for once; else 0
+	timeout                   time.Duration // 0 for no limit
 	job                       *jobOptions   // for job; else nil
 	conflict                  int
 	parts                     []string
@@ -126,6 +133,14 @@ func define(command string, o *options) *flag.FlagSet {
 		f.BoolVar(&o.exclusive, "exclusive", false, "")
 		f.IntVar(&o.atMost, "at-most", 0, "")
 	}
+	f.Func("timeout", "", func(s string) (err error) {
+		if _, err := strconv.ParseFloat(s, 64); err == nil && command != "once" && (o.job == nil || o.job.cron == "") {
+			cli.Warn("--timeout %s is flock's name for --wait; to limit the run, add a unit, as in --timeout %[1]ss", s)
+			return f.Set("wait", s)
+		}
+		o.timeout, err = cli.ParseDuration(s)
+		return err
+	})
 	o.store.Flags(f)
 	cli.DurationVar(f, &o.ttl, "ttl", 30*time.Second)
 	f.StringVar(&o.label, "label", "", cli.Verbatim)
@@ -144,6 +159,8 @@ func parse(command string, args []string) (options, error) {
 	switch {
 	case len(rest) == 0 || rest[0] == "":
 		return o, errors.New("the name of the lock is missing")
+	case o.job != nil && !slices.Contains(rest[:min(2, len(rest))], "--") && o.job.cronIsCut():
+		return o, errors.New(`put the schedule in quotes, as in --cron '30 2 * * *'; "--" and the command must follow the name`)
 	case len(rest) == 1 || rest[1] != "--":
 		return o, errors.New(`"--" and the command must follow the name; flags come before it, and a URL after --store`)
 	case len(rest) == 2 || rest[2] == "":
@@ -152,6 +169,8 @@ func parse(command string, args []string) (options, error) {
 		return o, errors.New("--wait and --no-wait exclude each other")
 	case limited && o.wait < 0:
 		return o, fmt.Errorf("--wait %v: want 0 or more", o.wait)
+	case o.timeout < 0:
+		return o, fmt.Errorf("--timeout %v: want 0 or more", o.timeout)
 	case o.conflict < 0 || o.conflict > 255:
 		return o, fmt.Errorf("--conflict-exit %d: want 0 to 255", o.conflict)
 	case o.shared && o.exclusive, given["at-most"] && (o.shared || o.exclusive):
@@ -167,6 +186,8 @@ func parse(command string, args []string) (options, error) {
 	}
 	if o.noWait {
 		o.wait = 0
+	} else if given["timeout"] && !limited && command != "once" && (o.job == nil || o.job.now || o.job.repeat) {
+		o.wait = o.timeout // It is also flock's name for --wait.
 	}
 	o.command = rest[2:]
 	name, err := cli.ParseName(rest[0])

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
@@ -107,7 +108,8 @@ func (o options) underLock(name guard.Name, path string, signals <-chan os.Signa
 		return o.refused(name, err)
 	}
 	l := lease{name.String(), lock.Token(), lock.Context().Done(), lock.Until}
-	code, by, told := o.execute(l, path, signals)
+	code, by, err = o.execute(l, path, signals)
+	told := errors.Is(err, errLeaseEnded)
 	switch err := lock.Release(); {
 	case errors.Is(err, guard.ErrLost):
 		return cli.Fail(os.Stderr, cli.Lost, "run: the lock was lost before the command had ended (it ended with %d): %v", code, err), 0
@@ -117,19 +119,28 @@ func (o options) underLock(name guard.Name, path string, signals <-chan os.Signa
 	return code, by
 }
 
-// execute runs the command. told reports whether it had to end since the lease did.
-func (o options) execute(l lease, path string, signals <-chan os.Signal) (code int, by syscall.Signal, told bool) {
+var (
+	errLeaseEnded = errors.New("the command was terminated because its lease was lost or could not be renewed")
+	errTimeout    = errors.New("timed out")
+)
+
+// execute runs the command. Its error is for the record of the run, and is errLeaseEnded if the
+// command had to end since the lease did.
+func (o options) execute(l lease, path string, signals <-chan os.Signal) (code int, by syscall.Signal, err error) {
 	l.describe()
 	cmd, err := start(path, o.command)
 	if err != nil {
-		return cli.Fail(os.Stderr, cli.CannotRun, "%s: %v", o.verb(), err), 0, false
+		return cli.Fail(os.Stderr, cli.CannotRun, "%s: %v", o.verb(), err), 0, exitError(cli.CannotRun, 0)
 	}
-	return o.supervise(l, cmd, signals)
+	if code, by, err = o.supervise(l, cmd, signals, func(string) {}); errors.Is(err, errTimeout) {
+		warn(o.verb(), "%v", err)
+	}
+	return code, by, err
 }
 
 // supervise waits until nothing is left of a started command. It returns as execute does.
-func (o options) supervise(l lease, cmd *command, signals <-chan os.Signal) (code int, by syscall.Signal, told bool) {
-	s := supervisor{lease: l, verb: o.verb(), margin: min(o.ttl/4, maxMargin), cmd: cmd}
+func (o options) supervise(l lease, cmd *command, signals <-chan os.Signal, leftover func(string)) (code int, by syscall.Signal, err error) {
+	s := supervisor{lease: l, verb: o.verb(), margin: min(o.ttl/4, maxMargin), cmd: cmd, limit: o.timeout, leftover: leftover}
 	supervised := make(chan struct{})
 	defer close(supervised)
 	go func() {
@@ -138,11 +149,16 @@ func (o options) supervise(l lease, cmd *command, signals <-chan os.Signal) (cod
 		_ = cmd.process.Release() // Its descriptor would stay open until a garbage collection.
 	}()
 	s.run()
-	if s.told {
+	if s.told || s.overtime != nil {
 		o.tty.restore() // as a shell does for a job that it finds killed
 	}
-	code, by = cmd.result()
-	return code, by, s.told
+	switch code, by = cmd.result(); {
+	case s.told:
+		return code, 0, errLeaseEnded
+	case s.overtime != nil:
+		return cli.TimedOut, 0, s.overtime
+	}
+	return code, by, exitError(code, by)
 }
 
 // take asks once before it waits: a lock that is held around this holdfast never gets free.
@@ -186,6 +202,9 @@ func (o options) refused(name guard.Name, err error) (code int, by syscall.Signa
 		return cli.Fail(os.Stderr, caught.Code(), "%s: %v while waiting for %q", o.verb(), caught, name), by
 	case errors.Is(err, guard.ErrHeld):
 		code = o.conflict
+		if held, ok := errors.AsType[*guard.HeldError](err); ok && held.Rests && held.Token > 0 {
+			err = fmt.Errorf("%w; %w", err, advice.CoolDown(held.Name, int64(held.Token)))
+		}
 	case errors.Is(err, guard.ErrInvalid), errors.Is(err, guard.ErrNested):
 		code = cli.Usage
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
 const (
@@ -34,13 +35,20 @@ type supervisor struct {
 	lostAt time.Time // when the lease was found lost
 	told   bool      // the command was told to end
 	killed bool
+
+	limit    time.Duration // of --timeout, or zero
+	overtime error         // It is set once the limit has passed.
+	leftover func(processes string)
 }
 
 // run returns when nothing is left of the command. It never waits for whoever reads our stderr:
 // Ctrl-S would keep a command at work without its lock.
 func (s *supervisor) run() {
 	lost, ended := s.lost, s.cmd.ended
-	var left <-chan time.Time
+	var left, limit <-chan time.Time
+	if s.limit > 0 {
+		limit = time.After(s.limit)
+	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -51,7 +59,12 @@ func (s *supervisor) run() {
 		case <-ended:
 			ended, left = nil, time.After(leftBehind)
 		case <-left:
-			go warn(s.verb, "the command has ended; the lock %q is held until these have, too: %s", s.name, s.cmd.living())
+			if living := s.cmd.living(); living != "" {
+				go warn(s.verb, "the command has ended; the lock %q is held until these have, too: %s", s.name, living)
+				s.leftover(living)
+			}
+		case <-limit:
+			limit = time.After(s.timeOut(ended == nil))
 		case <-lost:
 			lost, s.lostAt = nil, time.Now()
 		case <-timer.C:
@@ -59,12 +72,27 @@ func (s *supervisor) run() {
 	}
 }
 
+// timeOut asks all processes to end, and kills them from its second call on. It returns when to call it again.
+func (s *supervisor) timeOut(commandEnded bool) time.Duration {
+	if s.overtime != nil {
+		s.cmd.signalAll(syscall.SIGKILL)
+		return killAgain
+	}
+	s.overtime = fmt.Errorf("%w after %v", errTimeout, s.limit)
+	if commandEnded {
+		code, _ := s.cmd.result()
+		s.overtime = fmt.Errorf("%w: the command had ended with %d, but left behind %s", s.overtime, code, s.cmd.living())
+	}
+	s.cmd.signalAll(syscall.SIGTERM)
+	return maxMargin
+}
+
 // living names what is left of the command.
 func (c *command) living() string {
 	var names []string
 	for _, p := range c.family() {
 		if !p.dead {
-			names = append(names, fmt.Sprintf("%s (%d)", p.name, p.pid))
+			names = append(names, fmt.Sprintf("%s (%d)", cli.Plain(p.name), p.pid))
 		}
 	}
 	return strings.Join(names, ", ")

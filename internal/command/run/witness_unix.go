@@ -5,12 +5,23 @@ package run
 import (
 	"os"
 	"os/exec"
+	"syscall"
 	"time"
 )
 
-// witness is a small process in our group, which any signal ends. Keys, shells and systemd send
-// a signal to the whole group, and the command has it already; a signal to holdfast alone has
-// to be passed on. A program that hears twice that it should end often ends at once.
+// witnesses show who else has received a signal that came to holdfast. Keys and shells send one to
+// our process group, and systemd to every process. Only the others must get it from us, since a
+// program that is asked twice to end often ends at once.
+type witnesses struct{ inGroup, apart *witness }
+
+func newWitnesses() witnesses { return witnesses{newWitness(false), newWitness(true)} }
+
+func (w witnesses) dismiss() {
+	w.inGroup.dismiss()
+	w.apart.dismiss()
+}
+
+// witness is a small process that any signal ends.
 type witness struct {
 	alive *os.File      // it ends when we close this, or are gone
 	ended chan struct{} // closed then
@@ -20,7 +31,7 @@ type witness struct {
 const hearsayWithin = 50 * time.Millisecond
 
 // newWitness returns nil where there is no cat.
-func newWitness() *witness {
+func newWitness(apart bool) *witness {
 	path, err := exec.LookPath("cat")
 	if err != nil {
 		return nil
@@ -36,7 +47,7 @@ func newWitness() *witness {
 		return nil
 	}
 	defer stdout.Close()
-	cat, err := os.StartProcess(path, []string{"cat"}, &os.ProcAttr{Files: []*os.File{stdin, stdout}})
+	cat, err := os.StartProcess(path, []string{"cat"}, &os.ProcAttr{Files: []*os.File{stdin, stdout}, Sys: &syscall.SysProcAttr{Setsid: apart}})
 	if err != nil {
 		_, _ = alive.Close(), end.Close()
 		return nil
@@ -51,7 +62,7 @@ func newWitness() *witness {
 	return w
 }
 
-// saw reports whether the signal that just came to us went to the whole group. Then w has ended.
+// saw reports whether the signal that just came to us went to w too. Then w has ended.
 func (w *witness) saw() bool {
 	if w == nil {
 		return false

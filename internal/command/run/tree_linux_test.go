@@ -1,0 +1,182 @@
+package run_test
+
+import (
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard/job"
+	"github.com/holdfast-go/holdfast/internal/command/cli"
+	"github.com/holdfast-go/holdfast/internal/command/clitest"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+)
+
+// tree has a daemon, a child in its own process group, and a grandchild in its own session. The shell
+// starts the daemon with INT ignored.
+const tree = `(setsid sh -c 'echo up >&9; exec sleep 1000' &)
+timeout 1h sh -c 'echo up >&9; setsid -w sh -c "echo up >&9; exec sleep 1000"; true'; true`
+
+// begin starts a verb in a process group of its own.
+func begin(t *testing.T, verb, name string, command []string, flags ...string) *clitest.Process {
+	t.Helper()
+	p := clitest.Prepare(t, clitest.On(redistest.Shared(t), name, command, flags...)...)
+	p.Args[1], p.SysProcAttr = verb, &syscall.SysProcAttr{Setpgid: true}
+	p.Start()
+	return p
+}
+
+func TestNothingIsLeftOfATreeOfProcesses(t *testing.T) {
+	t.Parallel()
+	rdb := redistest.Shared(t).Client(t)
+	for verb, flags := range map[string][]string{"run": {"--ttl=2s"}, "job": {"--ttl=2s", "--now"}} {
+		for _, tc := range []struct {
+			cause  string
+			signal syscall.Signal
+			target int // The process id is multiplied by it.
+			code   int
+		}{
+			{"TERM", syscall.SIGTERM, 1, 143}, {"TERM to the group", syscall.SIGTERM, -1, 143},
+			{"INT", syscall.SIGINT, 1, 130}, {"INT to the group", syscall.SIGINT, -1, 130},
+			{"HUP to the group", syscall.SIGHUP, -1, 129},
+			{cause: "loss", code: cli.Lost}, {cause: "timeout", code: cli.TimedOut},
+		} {
+			t.Run(verb+"/"+tc.cause, func(t *testing.T) {
+				t.Parallel()
+				name, l := redistest.Unique(t), clitest.Listen(t)
+				limit := map[bool]string{true: "3s", false: "1h"}[tc.cause == "timeout"]
+				p := begin(t, verb, name, l.Shell(tree), append([]string{"--timeout", limit}, flags...)...)
+				for range 3 {
+					require.Equal(t, "up", l.Next())
+				}
+				if tc.cause == "loss" {
+					require.NoError(t, rdb.Del(t.Context(), "lock:{"+name+"}").Err())
+				} else if tc.signal != 0 {
+					require.NoError(t, syscall.Kill(tc.target*p.Process.Pid, tc.signal))
+				}
+				l.Over()
+				assert.Equal(t, tc.code, p.End(), p.Err.String())
+				assert.False(t, held(t, rdb, name))
+			})
+		}
+	}
+}
+
+// childrenOf returns the processes that pid has started or adopted.
+func childrenOf(t *testing.T, pid int) (children []int) {
+	t.Helper()
+	tasks := "/proc/" + strconv.Itoa(pid) + "/task/"
+	entries, err := os.ReadDir(tasks)
+	require.NoError(t, err)
+	for _, e := range entries {
+		text, _ := os.ReadFile(tasks + e.Name() + "/children") // The thread may have ended.
+		for word := range strings.FieldsSeq(string(text)) {
+			child, err := strconv.Atoi(word)
+			require.NoError(t, err)
+			children = append(children, child)
+		}
+	}
+	return children
+}
+
+func zombies(pids []int) (n int) {
+	for _, pid := range pids {
+		if stat, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat"); strings.Contains(string(stat), ") Z ") {
+			n++
+		}
+	}
+	return n
+}
+
+// A program that is asked twice to end often ends at once.
+func TestASignalToEveryProcessAsFromSystemdIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	l := clitest.Listen(t)
+	const counter = `exec setsid perl -e 'open(F, ">&=9"); $SIG{TERM} = sub { $n++ }; $SIG{USR1} = sub { syswrite(F, "$n\n"); exit 0 }; syswrite(F, "up\n"); sleep 1 while 1'`
+	p := begin(t, "run", redistest.Unique(t), l.Shell(counter))
+	require.Equal(t, "up", l.Next())
+	before := childrenOf(t, p.Process.Pid)
+	require.Len(t, before, 3, "the command and two witnesses")
+	p.Signal(syscall.SIGSTOP) // It then sees all of this at once, however busy the machine is.
+	var stopped syscall.WaitStatus
+	_, err := syscall.Wait4(p.Process.Pid, &stopped, syscall.WUNTRACED, nil)
+	require.NoError(t, err)
+	for _, pid := range append(before, p.Process.Pid) {
+		require.NoError(t, syscall.Kill(pid, syscall.SIGTERM))
+	}
+	require.Eventually(t, func() bool { return zombies(before) == 2 }, soon, tick)
+	p.Signal(syscall.SIGCONT)
+	require.Eventually(t, func() bool {
+		now := childrenOf(t, p.Process.Pid)
+		return len(slices.DeleteFunc(now, func(pid int) bool { return slices.Contains(before, pid) })) == 2
+	}, soon, tick, "holdfast replaces its witnesses once it has dealt with the signal")
+	p.Signal(syscall.SIGUSR1)
+	assert.Equal(t, "1", l.Next())
+	assert.Zero(t, p.End())
+}
+
+func TestTimeoutKillsWhatIgnoresTerm(t *testing.T) {
+	t.Parallel()
+	l := clitest.Listen(t)
+	p := begin(t, "once", redistest.Unique(t), l.Shell(`trap '' TERM; setsid sleep 1000 & echo up >&9`), "--every=1d", "--timeout=2s")
+	require.Equal(t, "up", l.Next())
+	began := l.At
+	l.Over()
+	assert.Greater(t, l.At.Sub(began), 5*time.Second, "the grace")
+	assert.Equal(t, cli.TimedOut, p.End())
+	assert.Contains(t, p.Err.String(), "timed out after 2s: the command had ended with 0, but left behind sleep (")
+}
+
+func TestAJobGoesOnAfterATimeoutAndRecordsAFailure(t *testing.T) {
+	f := newFleet(t)
+	p := f.shell(`echo $HOLDFAST_ATTEMPT; trap 'exit 0' TERM; sleep 1000 & wait`, f.once("--timeout=1s", "--retry=1", "--retry-delay=1ms")...)
+	assert.Equal(t, cli.TimedOut, p.End(), p.Err.String())
+	assert.Equal(t, []string{"1", "2", ""}, []string{p.next(), p.next(), p.next()})
+	info := f.status()
+	assert.Equal(t, job.Failed, info.State)
+	assert.Equal(t, "timed out after 1s", info.Last().Error)
+}
+
+func TestCheckNamesADaemonThatBlocksAJob(t *testing.T) {
+	f := newFleet(t)
+	p := f.shell(`setsid sleep 1000 >/dev/null 2>&1 & echo $!`, often)
+	daemon := p.next()
+	var out []byte
+	require.Eventually(t, func() bool {
+		check := clitest.Command("jobs", "--check", "--store", redistest.Shared(t).Addr(), f.name.String())
+		out, _ = check.CombinedOutput()
+		return check.ProcessState.ExitCode() == cli.Failed
+	}, soon, 100*time.Millisecond, "any other run is overdue only after two minutes")
+	assert.Contains(t, string(out), "left behind sleep ("+daemon+"); end that")
+	assert.Contains(t, string(out), "(overdue)")
+
+	pid, err := strconv.Atoi(daemon)
+	require.NoError(t, err)
+	require.NoError(t, syscall.Kill(pid, syscall.SIGTERM))
+	assert.NotEmpty(t, p.next(), "the next run")
+	p.Signal(syscall.SIGTERM)
+	p.End()
+	runs := f.status().Runs
+	assert.Equal(t, job.Succeeded, runs[len(runs)-1].State)
+	assert.Empty(t, runs[len(runs)-1].Error)
+}
+
+// Before it limited a run, --timeout was flock's name for --wait.
+func TestTimeoutStillLimitsTheWait(t *testing.T) {
+	t.Parallel()
+	taken := redistest.Unique(t)
+	rival(t, redistest.Shared(t), taken)
+	for _, limit := range []string{"0.1", "100ms", "0"} {
+		assert.Equal(t, cli.Conflict, begin(t, "run", taken, []string{"--", "true"}, "--timeout", limit).End(), limit)
+		assert.Equal(t, cli.Conflict, begin(t, "job", taken, []string{"--", "true"}, "--now", "--timeout", limit).End(), limit)
+	}
+	p := begin(t, "run", redistest.Unique(t), []string{"--", "sleep", "0.5"}, "--timeout", "0.1")
+	assert.Zero(t, p.End(), "a bare number does not limit the run")
+	assert.Contains(t, p.Err.String(), "--timeout 0.1s")
+}
