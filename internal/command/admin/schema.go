@@ -24,8 +24,8 @@ Flags:
   --apply           run it on the database of --store
   --only PART       locks or fences; default both
   --fence-table T   default holdfast_fence, in --schema if that is given
-  --dialect D       postgres, mysql, or with --only fences sqlite; default that of
-                    the store, or else postgres
+  --dialect D       postgres, mysql, mariadb, or with --only fences sqlite; default
+                    that of the store, or else postgres
 
 Exit codes:
   0    done
@@ -35,6 +35,8 @@ Exit codes:
 ` + stores.Help
 
 const postgres = "postgres"
+
+var dialectNames = map[string]string{"": postgres, "postgresql": postgres, "mariadb": "mysql", "sqlite3": "sqlite"}
 
 type schemaOptions struct {
 	store                stores.Config
@@ -103,10 +105,13 @@ func (o *schemaOptions) parse(args []string) (store *stores.Store, err error) {
 
 // script returns the SQL for a store, which may be nil.
 func (o *schemaOptions) script(store *stores.Store) (script string, err error) {
-	if store != nil {
+	if o.dialect = strings.ToLower(o.dialect); store != nil {
 		o.dialect = cmp.Or(o.dialect, store.Dialect)
 	}
-	switch o.dialect = cmp.Or(o.dialect, postgres); {
+	if o.dialect = cmp.Or(dialectNames[o.dialect], o.dialect); o.dialect != postgres && o.store.Schema == stores.Variable("schema") {
+		o.store.Schema = ""
+	}
+	switch {
 	case store != nil && store.Exec == nil:
 		err = errors.New("this store needs no schema; only PostgreSQL and MySQL do")
 	case store != nil && store.Dialect != o.dialect:

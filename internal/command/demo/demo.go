@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/command/cli"
@@ -82,13 +83,15 @@ func Main(args []string) int {
 		return cli.Fail(os.Stderr, cli.Failed, "demo: %v", err)
 	}
 	config, addr := new(stores.Config), new(string)
-	err = cli.ParseOnlyFlags(define(config, addr), args)
+	flags := define(config, addr)
+	err = cli.ParseOnlyFlags(flags, args)
+	given := slices.DeleteFunc(config.Args(), func(arg [2]string) bool { return !cli.Given(flags)[arg[0]] })
 	switch {
 	case errors.Is(err, flag.ErrHelp):
 		fmt.Printf(usage, len(in.orders), len(in.products))
 		return cli.OK
-	case err == nil && len(config.URLs) == 0 && len(config.Args()) > 0:
-		err = fmt.Errorf("--%s needs --store", config.Args()[0][0])
+	case err == nil && len(config.URLs) == 0 && len(given) > 0:
+		err = fmt.Errorf("--%s needs --store", given[0][0])
 	case err == nil && *addr != "" && len(config.URLs) > 0:
 		err = errors.New("--serve and --store do not go together")
 	case err == nil && *addr != "":

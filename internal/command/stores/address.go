@@ -27,9 +27,13 @@ type Address struct {
 	TLS            *tls.Config // nil unless the scheme or a file asks for TLS
 
 	scheme string
-	driver *driver
+	driver *kind
 	keys   []string // of Query, in the order of the URL
+	files  Files
 }
+
+// Secret returns the Password of the address in a form that follows its file.
+func (a *Address) Secret() *Password { return &Password{path: a.files.Password, text: a.Password} }
 
 const escapeAdvice = "in a password write # / ? & % and space as %23 %2F %3F %26 %25 %20, or use --password-file"
 
@@ -37,7 +41,8 @@ var (
 	nextURL       = regexp.MustCompile(`[\s,]+([a-zA-Z]+://)`)
 	brokenScheme  = regexp.MustCompile(`^[a-zA-Z]+(:/|//)`)
 	hostAndPort   = regexp.MustCompile(`^(?:\[(.*)\]|([\pL\pN._-]*))(?::(.*))?$`)
-	parameterName = regexp.MustCompile(`^[\w.]+$`)
+	socketHost    = regexp.MustCompile(`(?i)^%2f(?:[\w.-]|%2f|%3a|%20)*(?::\d+)?$`)
+	parameterName = regexp.MustCompile(`^[\w.-]+$`)
 	strayPassword = regexp.MustCompile(`(?is)password\s*=|:.*@`)
 
 	errEmptyHost = errors.New("the host is empty; is a variable unset? For this machine write localhost")
@@ -158,16 +163,18 @@ func (a *Address) parseHosts(list string) error {
 		return nil
 	case a.Query.Has("host") && slices.Contains(strings.Split(a.Query.Get("host"), ","), ""):
 		return errEmptyHost
-	case a.Query.Has("host") && list != "":
+	case a.Query.Has("host") && list != "" && a.driver.name != postgresDriver: // For libpq the parameter counts.
 		return errors.New("the URL has both a host and the parameter host")
-	case a.Query.Has("host") && a.driver.port == "": // This is how libpq names a socket.
+	case list == "" && a.driver.port == "" && (a.Query.Has("host") || a.Query.Has("service")):
 		return nil
 	case strings.Contains(list, ",") && a.driver.name == redisDriver:
 		return errors.New("a Redis URL has one host: give a Redlock one redis:// URL for each server, and a Cluster or Sentinel ?addr=host:port")
 	}
 	for text := range strings.SplitSeq(list, ",") {
 		host, err := parseHost(text, a.driver.port)
-		if err != nil {
+		if socketHost.MatchString(text) && a.driver.name == postgresDriver {
+			host = text
+		} else if err != nil {
 			return err
 		}
 		a.Hosts = append(a.Hosts, host)

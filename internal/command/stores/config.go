@@ -23,18 +23,19 @@ The store:
       Sentinel       redis://host:26379?master_name=NAME[&addr=host:port]
       Redlock        --store once for each of 3, 5, ... servers
       PostgreSQL     postgres://user@host[:port]/database
-      MySQL, MariaDB mysql://user@host[:port]/database[?tls=true]
+      MySQL, MariaDB mysql://user@host[:port]/database[?ssl-mode=VERIFY_IDENTITY]
       Kubernetes     kubernetes://in-cluster[/namespace] in a pod, or
                      kubernetes://host[:port]/namespace
       etcd           etcd://[user@]host[:port][,host...], etcds:// for TLS
-  --prefix P    prefix of the keys in Redis or etcd
-  --schema S    schema of the tables in PostgreSQL
+  --prefix P    prefix of the keys in Redis or etcd; default $HOLDFAST_PREFIX
+  --schema S    schema of the tables in PostgreSQL; default $HOLDFAST_SCHEMA
   --password-file FILE            the password of the store, or a Kubernetes token
   --sentinel-password-file FILE   the password of the Sentinels
   --cacert FILE                   the CA certificates to trust, as PEM
   --cert FILE, --key FILE         a client certificate and its key, as PEM
 If the URL comes from the environment, so may the files: $HOLDFAST_PASSWORD_FILE,
 $HOLDFAST_SENTINEL_PASSWORD_FILE, $HOLDFAST_CACERT, $HOLDFAST_CERT, $HOLDFAST_KEY.
+A password file is read again when the server refuses a login.
 `
 
 // Config says which store to open.
@@ -52,8 +53,8 @@ func (c *Config) Flags(f *flag.FlagSet) {
 	for _, name := range []string{"store", "redis"} {
 		f.Func(name, cli.URL, func(value string) error { return c.add(name, value) })
 	}
-	f.StringVar(&c.Prefix, "prefix", "", cli.Verbatim)
-	f.StringVar(&c.Schema, "schema", "", "")
+	f.StringVar(&c.Prefix, "prefix", Variable("prefix"), cli.Verbatim)
+	f.StringVar(&c.Schema, "schema", Variable("schema"), "")
 	for _, file := range c.Files.flags() {
 		f.StringVar(file.path, file.name, "", cli.File)
 	}
@@ -105,10 +106,38 @@ func (c *Config) readEnvironment() error {
 	}
 	c.URLs = splitURLs(cmp.Or(store, old))
 	for _, file := range c.Files.flags() {
-		variable := "HOLDFAST_" + strings.ToUpper(strings.ReplaceAll(file.name, "-", "_"))
-		*file.path = cmp.Or(*file.path, cli.Clean(os.Getenv(variable)))
+		*file.path = cmp.Or(*file.path, Variable(file.name))
 	}
 	return nil
+}
+
+func variableOf(flag string) string {
+	return "HOLDFAST_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
+
+// Variable returns the value of the environment variable that stands in for a flag.
+func Variable(flag string) string {
+	value := cli.Clean(os.Getenv(variableOf(flag)))
+	cli.Hide(value)
+	return value
+}
+
+// warnOfIgnored names the variables for passwords and certificates that have no effect on a. Ours are not
+// used beside --store, since they may be meant for another server.
+func (c *Config) warnOfIgnored(a Address) {
+	for _, file := range c.Files.flags() {
+		if *file.path == "" && Variable(file.name) != "" {
+			cli.Warn("%s is ignored beside --%s; pass --%s, or put the URL in %s", variableOf(file.name), cmp.Or(c.urlFlag, "store"), file.name, cli.EnvStore)
+		}
+	}
+	for variable := range strings.FieldsSeq("HOLDFAST_PASSWORD " + a.driver.variables) {
+		certificate := strings.HasSuffix(variable, "CERT")
+		if os.Getenv(variable) != "" && certificate && c.Files.CA+c.Files.Cert == "" {
+			cli.Warn("%s is ignored for the store; pass --cacert, --cert and --key", variable)
+		} else if os.Getenv(variable) != "" && !certificate && a.Password+a.Query.Get("password") == "" {
+			cli.Warn("%s is ignored for the store; pass --password-file", variable)
+		}
+	}
 }
 
 // Open builds the store. It contacts no server, so each of its errors is one of usage.
@@ -129,10 +158,15 @@ func Open(c Config) (*Store, error) {
 		return nil, fmt.Errorf("the store in the environment: %w", err)
 	}
 	d := addresses[0].driver
-	for name, value := range map[string]string{"prefix": c.Prefix, "schema": c.Schema} {
-		if value != "" && d.namespace == "" {
+	for name, value := range map[string]*string{"prefix": &c.Prefix, "schema": &c.Schema} {
+		switch {
+		case *value == "" || name == d.namespace:
+		case *value == Variable(name):
+			cli.Warn("%s is ignored, since %s takes no --%s", variableOf(name), d.name, name)
+			*value = ""
+		case d.namespace == "":
 			return nil, fmt.Errorf("%s takes no --%s; the path of its URL says where the locks are", d.name, name)
-		} else if value != "" && name != d.namespace {
+		default:
 			return nil, fmt.Errorf("%s takes --%s, not --%s", d.name, d.namespace, name)
 		}
 	}
@@ -141,9 +175,11 @@ func Open(c Config) (*Store, error) {
 		return nil, err
 	}
 	for i := range addresses {
+		addresses[i].files = c.Files
 		if err := secrets.addTo(&addresses[i]); err != nil {
 			return nil, err
 		}
+		c.warnOfIgnored(addresses[i])
 	}
 	return d.open(c, addresses)
 }

@@ -103,6 +103,7 @@ func cleanLines(data []byte) (lines []string, err error) {
 			text = string(utf16.Decode(units))
 		}
 	}
+	text = strings.ReplaceAll(text, "-----\n\x00", "-----\n") // MySQL ends its PEM files in this way.
 	if strings.Contains(text, "\x00") {
 		return nil, errors.New("the file is not text; want UTF-8, and PEM for a certificate or key")
 	}

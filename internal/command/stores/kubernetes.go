@@ -2,7 +2,6 @@ package stores
 
 import (
 	"errors"
-	"os"
 	"strings"
 
 	"github.com/holdfast-go/holdfast/guard/kubestore"
@@ -43,12 +42,6 @@ func tokenSource(first, path string) func() (string, error) {
 	if first == "" {
 		return nil
 	}
-	return func() (string, error) {
-		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
-			if lines, err := readLines(path); err == nil {
-				return lines[0], nil
-			}
-		}
-		return first, nil
-	}
+	token := &Password{path: path, text: first}
+	return func() (string, error) { return token.reload(), nil }
 }

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"crypto/x509"
 	"database/sql"
+	"database/sql/driver"
 	"errors"
 	"fmt"
 	"net"
@@ -15,6 +17,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/holdfast-go/holdfast/guard/mysqlstore"
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
@@ -30,16 +33,16 @@ func openMySQL(_ Config, addresses []Address) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	store, err := mysqlstore.Open("mysql", config.FormatDSN())
-	if err != nil {
+	if _, err := mysql.ParseDSN(config.FormatDSN()); err != nil {
 		return nil, errors.New("the MySQL driver refuses this combination of parameters")
+	}
+	store, err := mysqlstore.Open(mysqlDriver(*config, addresses[0].Secret()).register(), config.FormatDSN())
+	if err != nil {
+		return nil, err
 	}
 	config.MultiStatements = true
 	withDB := func(use func(*sql.DB) error) error {
-		db, err := sql.Open("mysql", config.FormatDSN())
-		if err != nil {
-			return err
-		}
+		db := sql.OpenDB(mysqlDriver(*config, addresses[0].Secret()))
 		defer db.Close()
 		return use(db)
 	}
@@ -54,9 +57,37 @@ func openMySQL(_ Config, addresses []Address) (*Store, error) {
 	}, nil
 }
 
+func mysqlDriver(config mysql.Config, secret *Password) *sqlDriver {
+	connect := func(ctx context.Context, password string) (driver.Conn, error) {
+		attempt := config
+		attempt.Passwd = password
+		connector, err := mysql.MySQLDriver{}.OpenConnector(attempt.FormatDSN())
+		if err != nil {
+			return nil, err
+		}
+		conn, err := connector.Connect(ctx)
+		if e, ok := errors.AsType[x509.HostnameError](err); ok && len(e.Certificate.DNSNames)+len(e.Certificate.IPAddresses) == 0 {
+			err = fmt.Errorf("%w: %w", advice.MySQLNameless, err)
+		}
+		return conn, err
+	}
+	const accessDenied = 1045
+	return &sqlDriver{secret, connect, func(err error) bool { return errors.Is(err, &mysql.MySQLError{Number: accessDenied}) }}
+}
+
+// sslModes maps ssl-mode of MySQL's clients to the driver's tls. The driver lacks verify_ca, which mysqlConfig adds.
+var sslModes = map[string]string{"disabled": "false", "preferred": "preferred", "required": "skip-verify", "verify_ca": "skip-verify", "verify_identity": "true"}
+
 func mysqlConfig(a Address) (*mysql.Config, error) {
-	socket := a.Query.Get("host")
+	socket, mode := a.Query.Get("host"), strings.ToLower(a.Query.Get("ssl-mode"))
+	if a.Query.Has("ssl-mode") {
+		if sslModes[mode] == "" || a.Query.Has("tls") {
+			return nil, errors.New("ssl-mode replaces tls, and is DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY")
+		}
+		a.Query.Set("tls", sslModes[mode])
+	}
 	a.Query.Del("host")
+	a.Query.Del("ssl-mode")
 	c, err := mysqlParameters(a)
 	switch {
 	case err != nil:
@@ -67,9 +98,17 @@ func mysqlConfig(a Address) (*mysql.Config, error) {
 		return nil, errors.New("MySQL needs a user without a colon, as in mysql://app@db/shop")
 	case len(a.Hosts) > 1:
 		return nil, errors.New("a MySQL URL has one host, the primary")
-	case a.TLS != nil && c.TLSConfig != "" && c.TLSConfig != "true":
-		return nil, errors.New("--cacert and --cert need TLS: leave out the parameter tls")
+	case mode == "verify_ca" && a.files.CA == "":
+		return nil, errors.New("ssl-mode=VERIFY_CA needs --cacert")
+	case a.TLS != nil && (c.TLSConfig == "false" || c.TLSConfig == "preferred"):
+		return nil, errors.New("--cacert and --cert need TLS: leave out the parameters tls and ssl-mode")
 	case a.TLS != nil:
+		if a.TLS.InsecureSkipVerify = c.TLSConfig == "skip-verify"; a.TLS.InsecureSkipVerify && a.TLS.RootCAs != nil {
+			a.TLS = accepting(a.TLS, "")
+		}
+		if c.AllowFallbackToPlaintext {
+			cli.Warn("a certificate is given, but allowFallbackToPlaintext permits a connection without TLS")
+		}
 		c.TLSConfig = rand.Text()
 		err = mysql.RegisterTLSConfig(c.TLSConfig, a.TLS)
 	}
@@ -96,7 +135,7 @@ func mysqlParameters(a Address) (*mysql.Config, error) {
 				continue
 			}
 		}
-		return nil, fmt.Errorf("%s is unknown to the MySQL driver, or its value is invalid; TLS is tls=true", a.parameter(key))
+		return nil, fmt.Errorf("%s is unknown to the MySQL driver, or its value is invalid%s", a.parameter(key), advice.Spelling(key))
 	}
 	return parse(a.Query)
 }

@@ -3,7 +3,6 @@ package stores
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/url"
@@ -15,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/holdfast-go/holdfast/guard/redisstore"
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
@@ -56,14 +56,7 @@ func newRedis(a Address, onConnect connectHook, options ...redisstore.Option) (*
 	if err := checkRedis(a); err != nil {
 		return nil, err
 	}
-	for _, password := range []string{a.Password, a.Query.Get("password")} {
-		if password != "" { // A server without AUTH quotes the start of the unknown command's arguments.
-			for n := min(len(password), 32); n <= min(len(password), 128); n++ {
-				cli.HideAs("'"+password[:n]+"'", "'***'")
-				cli.HideAs("`"+password[:n]+"`", "`***`")
-			}
-		}
-	}
+	hidden(a.Password) // This may be that of the Sentinels.
 	r := &redisServer{address: a, options: append(more, options...), maxTTL: maxTTL}
 	if r.client, err = redisClient(a, onConnect); err != nil {
 		return nil, errors.New("the Redis client refuses this URL; a socket cannot be a Sentinel or a Cluster")
@@ -130,7 +123,7 @@ func checkRedis(a Address) error {
 			_, err = redis.ParseURL(one)
 		}
 		if err != nil {
-			return fmt.Errorf("%s is unknown for this kind of Redis, or its value is invalid", a.parameter(key))
+			return fmt.Errorf("%s is unknown for this kind of Redis, or its value is invalid%s", a.parameter(key), advice.Spelling(key))
 		}
 	}
 	return nil
@@ -144,46 +137,4 @@ func redisURL(a Address, query url.Values) string {
 		u.Scheme = "rediss"
 	}
 	return u.String()
-}
-
-// redisClient returns a client that soon reports a server that refuses connections.
-func redisClient(a Address, onConnect connectHook) (redis.UniversalClient, error) {
-	text := redisURL(a, a.Query)
-	switch {
-	case a.Query.Has("master_name"):
-		o, err := redis.ParseFailoverURL(text)
-		if err != nil {
-			return nil, err
-		}
-		o.ContextTimeoutEnabled, o.DialerRetries = true, 1
-		o.RouteByLatency, o.RouteRandomly = false, false // They only spread reads, and make this client panic.
-		addCertificates(o.TLSConfig, a.TLS)
-		return redis.NewFailoverClient(o), nil
-	case a.Query.Has("addr"):
-		o, err := redis.ParseClusterURL(text)
-		if err != nil {
-			return nil, err
-		}
-		o.ContextTimeoutEnabled, o.DialerRetries, o.OnConnect = true, 1, onConnect
-		addCertificates(o.TLSConfig, a.TLS)
-		return redis.NewClusterClient(o), nil
-	}
-	o, err := redis.ParseURL(text)
-	if err != nil {
-		return nil, err
-	}
-	o.ContextTimeoutEnabled, o.DialerRetries, o.OnConnect = true, 1, onConnect
-	addCertificates(o.TLSConfig, a.TLS)
-	return redis.NewClient(o), nil
-}
-
-// addCertificates adds the content of the files to the TLS settings of a driver.
-func addCertificates(to, from *tls.Config) {
-	if to == nil || from == nil {
-		return
-	}
-	to.RootCAs = cmp.Or(from.RootCAs, to.RootCAs)
-	if from.Certificates != nil {
-		to.Certificates, to.GetClientCertificate = from.Certificates, nil
-	}
 }

@@ -24,7 +24,7 @@ func (r *redisServer) discover() *Store {
 			return r.store, nil
 		}
 		switch mode, err := serverMode(node); {
-		case r.address.Query.Has("master_name") && err != nil && (strings.Contains(err.Error(), "NOAUTH") || strings.Contains(err.Error(), "WRONGPASS")):
+		case r.address.Query.Has("master_name") && redis.IsAuthError(err):
 			return nil, Refused(fmt.Errorf(`%w (the password before "@" and --sentinel-password-file are for the Sentinels; `+
 				"the parameter password and --password-file are for Redis)", err))
 		case r.address.Query.Has("master_name") && errors.Is(err, redis.Nil): // go-redis calls such Sentinels unreachable.
@@ -38,7 +38,7 @@ func (r *redisServer) discover() *Store {
 		case node.Options().Network == "unix" || node.Options().DB != 0:
 			return nil, Refused(errors.New("the server is a node of a Cluster: give its host and port, and no database"))
 		}
-		cluster.Store(clusterOf(node.Options()))
+		cluster.Store(clusterClient(r.address, clusterOptions(node.Options())))
 		store, err := redisstore.New(cluster.Load(), r.options...)
 		if err != nil {
 			return nil, err
@@ -72,14 +72,14 @@ func serverMode(node *redis.Client) (string, error) {
 	return mode, err
 }
 
-func clusterOf(o *redis.Options) *redis.ClusterClient {
-	return redis.NewClusterClient(&redis.ClusterOptions{
+func clusterOptions(o *redis.Options) *redis.ClusterOptions {
+	return &redis.ClusterOptions{
 		Addrs: []string{o.Addr}, Username: o.Username, Password: o.Password, TLSConfig: o.TLSConfig,
-		Protocol: o.Protocol, ClientName: o.ClientName, ContextTimeoutEnabled: true, DialerRetries: 1,
+		Protocol: o.Protocol, ClientName: o.ClientName,
 		DialTimeout: o.DialTimeout, ReadTimeout: o.ReadTimeout, WriteTimeout: o.WriteTimeout,
 		MinRetryBackoff: o.MinRetryBackoff, MaxRetryBackoff: o.MaxRetryBackoff,
 		PoolFIFO: o.PoolFIFO, PoolSize: o.PoolSize, PoolTimeout: o.PoolTimeout,
 		MinIdleConns: o.MinIdleConns, MaxIdleConns: o.MaxIdleConns, MaxActiveConns: o.MaxActiveConns,
 		ConnMaxIdleTime: o.ConnMaxIdleTime, ConnMaxLifetime: o.ConnMaxLifetime,
-	})
+	}
 }

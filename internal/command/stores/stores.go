@@ -16,26 +16,27 @@ import (
 // Redlock. Its errors must not quote an address, nor an error of a driver that may do so.
 type Opener func(c Config, addresses []Address) (*Store, error)
 
-type driver struct {
+type kind struct {
 	name       string
 	schemes    []string
 	tlsSchemes []string // These turn TLS on. If there are none, the driver decides about TLS.
 	port       string   // the default
 	namespace  string   // the flag that keeps applications apart: prefix, schema, or none
+	variables  string   // those of the server's own client for passwords and certificates, which we ignore
 	open       Opener
 }
 
-const redisDriver = "Redis"
+const redisDriver, postgresDriver = "Redis", "PostgreSQL"
 
-var drivers = []*driver{
-	{redisDriver, []string{"redis", "valkey", "unix"}, []string{"rediss", "valkeys"}, "6379", "prefix", openRedis},
-	{"PostgreSQL", []string{"postgres", "postgresql"}, nil, "", "schema", openPostgres},
-	{"MySQL", []string{"mysql", "mariadb"}, nil, "", "", openMySQL},
-	{"Kubernetes", []string{"kubernetes"}, nil, "443", "", openKubernetes},
-	{"etcd", []string{"etcd"}, []string{"etcds"}, "2379", "prefix", withoutEtcd},
+var drivers = []*kind{
+	{redisDriver, []string{"redis", "valkey", "unix"}, []string{"rediss", "valkeys"}, "6379", "prefix", "REDISCLI_AUTH VALKEYCLI_AUTH", openRedis},
+	{postgresDriver, []string{"postgres", "postgresql"}, nil, "", "schema", "", openPostgres},
+	{"MySQL", []string{"mysql", "mariadb"}, nil, "", "", "MYSQL_PWD", openMySQL},
+	{"Kubernetes", []string{"kubernetes"}, nil, "443", "", "", openKubernetes},
+	{"etcd", []string{"etcd"}, []string{"etcds"}, "2379", "prefix", "ETCDCTL_USER ETCDCTL_PASSWORD ETCDCTL_CACERT ETCDCTL_CERT", withoutEtcd},
 }
 
-func driverOf(scheme string) *driver {
+func driverOf(scheme string) *kind {
 	for _, d := range drivers {
 		if slices.Contains(d.schemes, scheme) || slices.Contains(d.tlsSchemes, scheme) {
 			return d

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/namespace"
@@ -49,7 +50,7 @@ func open(c stores.Config, addresses []stores.Address) (*stores.Store, error) {
 	config := clientv3.Config{
 		Context: ctx, Username: a.User, Password: a.Password, TLS: a.TLS, Logger: zap.NewNop(),
 		DialTimeout: stores.ConnectWithin, DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second,
-		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(loginFailsFast)},
+		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(login(a.Secret()))},
 	}
 	scheme := "http://"
 	if a.TLS != nil {
@@ -76,10 +77,16 @@ func open(c stores.Config, addresses []stores.Address) (*stores.Store, error) {
 	return &stores.Store{Locks: &stores.Deferred{Servers: strings.Join(a.Hosts, ","), Connect: connect}, Close: func() { cancel() }}, nil
 }
 
-// loginFailsFast makes a login report why there is no connection, and not only that its time is up.
-func loginFailsFast(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	if strings.HasSuffix(method, "/Authenticate") {
-		opts = append(opts, grpc.WaitForReady(false))
+// login follows the password's file, and makes a login report why there is no connection, and not only that its time is up.
+func login(secret *stores.Password) grpc.UnaryClientInterceptor {
+	return func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		credentials, ok := request.(*etcdserverpb.AuthenticateRequest)
+		if !ok {
+			return invoke(ctx, method, request, reply, conn, opts...)
+		}
+		return secret.Login(func(password string) error {
+			attempt := &etcdserverpb.AuthenticateRequest{Name: credentials.Name, Password: password}
+			return invoke(ctx, method, attempt, reply, conn, append(opts, grpc.WaitForReady(false))...)
+		}, func(err error) bool { return errors.Is(rpctypes.Error(err), rpctypes.ErrAuthFailed) })
 	}
-	return invoke(ctx, method, request, reply, conn, opts...)
 }

@@ -1,0 +1,115 @@
+package stores
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/holdfast-go/holdfast/internal/command/cli"
+)
+
+// redisClient returns a client that soon reports a server that refuses connections.
+func redisClient(a Address, onConnect connectHook) (redis.UniversalClient, error) {
+	text := redisURL(a, a.Query)
+	switch {
+	case a.Query.Has("master_name"):
+		o, err := redis.ParseFailoverURL(text)
+		if err != nil {
+			return nil, err
+		}
+		return sentinelClient(a, o), nil
+	case a.Query.Has("addr"):
+		o, err := redis.ParseClusterURL(text)
+		if err != nil {
+			return nil, err
+		}
+		o.OnConnect = onConnect
+		addCertificates(o.TLSConfig, a.TLS)
+		return clusterClient(a, o), nil
+	}
+	o, err := redis.ParseURL(text)
+	if err != nil {
+		return nil, err
+	}
+	login := redisLogin{a.Secret(), o.Username}
+	o.ContextTimeoutEnabled, o.DialerRetries, o.OnConnect, o.CredentialsProvider = true, 1, onConnect, login.credentials
+	addCertificates(o.TLSConfig, a.TLS)
+	return login.watch(redis.NewClient(o)), nil
+}
+
+func clusterClient(a Address, o *redis.ClusterOptions) *redis.ClusterClient {
+	o.ContextTimeoutEnabled, o.DialerRetries = true, 1
+	o.NewClient = func(node *redis.Options) *redis.Client {
+		login := redisLogin{a.Secret(), o.Username}
+		node.TLSConfig, node.CredentialsProvider = forNode(o.TLSConfig, node.Addr), login.credentials
+		return login.watch(redis.NewClient(node))
+	}
+	return redis.NewClusterClient(o)
+}
+
+func sentinelClient(a Address, o *redis.FailoverOptions) *redis.Client {
+	login := redisLogin{&Password{path: a.files.Password, text: o.Password}, o.Username}
+	o.ContextTimeoutEnabled, o.DialerRetries, o.CredentialsProvider = true, 1, login.credentials
+	o.RouteByLatency, o.RouteRandomly = false, false // They only spread reads, and make this client panic.
+	addCertificates(o.TLSConfig, a.TLS)
+	o.Dialer = func(ctx context.Context, network, address string) (net.Conn, error) {
+		node := &redis.Options{DialTimeout: cmp.Or(o.DialTimeout, ConnectWithin), TLSConfig: forNode(o.TLSConfig, address)}
+		return redis.NewDialer(node)(ctx, network, address)
+	}
+	// go-redis has no provider for the password of the Sentinels, so a hook logs in. It runs too late for client_name.
+	if a.files.SentinelPassword != "" && o.ClientName == "" {
+		secret := &Password{path: a.files.SentinelPassword, text: o.SentinelPassword}
+		o.SentinelPassword, o.OnConnect = "", func(ctx context.Context, conn *redis.Conn) error {
+			if strings.Contains(conn.String(), "<FailoverClient ") { // This one leads to Redis.
+				return nil
+			}
+			return secret.Login(func(password string) error {
+				return conn.AuthACL(ctx, cmp.Or(o.SentinelUsername, "default"), hidden(password)).Err()
+			}, redis.IsAuthError)
+		}
+	}
+	return login.watch(redis.NewFailoverClient(o))
+}
+
+// hidden keeps a password out of errors, since a server without AUTH quotes the start of the command's arguments.
+func hidden(password string) string {
+	for n := min(len(password), 32); n > 0 && n <= min(len(password), 128); n++ {
+		cli.HideAs("'"+password[:n]+"'", "'***'")
+		cli.HideAs("`"+password[:n]+"`", "`***`")
+	}
+	return password
+}
+
+// redisLogin is a hook that reads the password again when a connection's login is refused.
+type redisLogin struct {
+	password *Password
+	user     string
+}
+
+func (l redisLogin) credentials() (user, password string) {
+	return l.user, hidden(l.password.current())
+}
+
+func (l redisLogin) watch(c *redis.Client) *redis.Client {
+	c.AddHook(l)
+	return c
+}
+
+func (redisLogin) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (redisLogin) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (l redisLogin) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		err := next(ctx, cmd)
+		if redis.IsAuthError(err) {
+			l.password.reload()
+		}
+		return err
+	}
+}
