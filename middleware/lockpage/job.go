@@ -110,7 +110,7 @@ func (st *story) addRun(run *runs.Run, now time.Time) {
 	if run == nil {
 		return
 	}
-	outcome := fact{What: "Last run", Is: visible(string(run.State)), More: visible(run.Error)}
+	outcome := fact{What: "Last run", Is: visible(string(run.State)), More: visibleLines(run.Error)}
 	if run.Vanished() {
 		outcome.More = "it stopped reporting before it recorded an outcome"
 	}

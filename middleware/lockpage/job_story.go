@@ -29,7 +29,7 @@ func (e *jobEntry) problem() (says string, lead []word) {
 	last := e.Last()
 	holder, cause := visible(last.Holder), say(".")
 	if last.Error != "" {
-		cause = say(": *", visible(last.Error))
+		cause = say(": *", visibleLines(last.Error))
 	}
 	switch e.State {
 	case job.Failed:
@@ -40,16 +40,16 @@ func (e *jobEntry) problem() (says string, lead []word) {
 		return " has missed a run", say("The job left out *, because no replica could start it in time.", missedTimes(last))
 	case job.Overdue:
 		if last.State == job.Running {
-			return " is overdue", say("The job’s previous run is still in progress on *.", holder)
+			return " is overdue", append(say("The job’s previous run is still in progress on *", holder), cause...)
 		}
-		return " is overdue", say("No replica has started the job. If it is retired, remove it with job.Forget.")
+		return " is overdue", say("No replica has started the job. If it is retired, remove it with job.Forget or holdfast jobs --forget.")
 	case job.Future:
-		return " has a record from the future", say("A clock that was ahead has used up due times. Correct it, then use job.Forget.")
+		return " has a record from the future", say("A clock that was ahead has used up due times. Correct it, then use job.Forget or holdfast jobs --forget.")
 	case job.Unknown:
 		if !e.PausedAt.IsZero() {
 			return " may be paused by mistake", say("The store lost the job’s record, and a replica has written back the pause by *. Pause it again, or resume it.", visible(e.PausedBy))
 		}
-		return " may have missed a run", say("The store lost the job’s record. Check whether the work was done, and use job.Repeat if not.")
+		return " may have missed a run", say("The store lost the job’s record. Check whether the work was done, and use job.Repeat or holdfast job --repeat if not.")
 	case job.Paused:
 		return " is paused", say("The job was paused by *. It goes on after job.Resume or holdfast jobs --resume.", visible(e.PausedBy))
 	case job.Running, job.Succeeded, job.Scheduled, job.Replaced:

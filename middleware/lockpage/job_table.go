@@ -68,7 +68,7 @@ func (s *snapshot) jobTable() *jobTable {
 	case sel.err != nil && s.hidden:
 		t.Notes = []string{"The jobs could not be read."}
 	case sel.err != nil:
-		t.Notes = []string{"The jobs could not be read: " + visible(sel.err.Error())}
+		t.Notes = []string{"The jobs could not be read: " + visibleLines(sel.err.Error())}
 	case sel.pending:
 		t.Notes = []string{"The store is still being searched for jobs."}
 	case sel.found == 0:
@@ -106,7 +106,7 @@ func (e *jobEntry) row(now time.Time) jobRow {
 	if last.State == "" {
 		return r
 	}
-	r.Last, r.Error = e.relative(last.Began, now)+" on "+visible(last.Holder), visible(last.Error)
+	r.Last, r.Error = e.relative(last.Began, now)+" on "+visible(last.Holder), visibleLines(last.Error)
 	if last.State == job.Missed {
 		r.Last = "left out " + missedTimes(last)
 	} else if last.Missed > 0 {
@@ -153,7 +153,7 @@ func (e *jobEntry) history(now time.Time) (rows []runRow) {
 	for _, run := range e.Runs {
 		r := runRow{
 			Due: clock(cmp.Or(run.Due, run.Began), now), State: visible(string(run.State)), Bad: !run.State.Healthy(),
-			Began: clock(run.Began, now) + " on " + visible(run.Holder), Took: runDuration(run), Error: visible(run.Error),
+			Began: clock(run.Began, now) + " on " + visible(run.Holder), Took: runDuration(run), Error: visibleLines(run.Error),
 		}
 		switch {
 		case run.Missed > 0:

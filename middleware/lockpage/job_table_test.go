@@ -59,6 +59,18 @@ func TestAnUnhealthyJobMakesTheHeadline(t *testing.T) {
 	}
 }
 
+func TestOnlyTheLineBreaksOfAnErrorAreNotWrittenOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memstore.New()
+		runHourly(t, store, "report", errors.Join(errors.New("a\r\n<b>\rc"), errors.New("d")))
+		for _, query := range []string{"", "name=report"} {
+			html := ask(lockpage.New(lockpage.Store(store)), query).Body.String()
+			assert.Contains(t, html, "a\n&lt;b&gt;\\u000dc\nd")
+			assert.NotContains(t, html, `\u000a`)
+		}
+	})
+}
+
 func TestStripAndHistoryHaveTheLast20Runs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := memstore.New()

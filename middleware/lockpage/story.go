@@ -106,7 +106,7 @@ func tellNoReply(s *snapshot) story {
 	if n := s.waiting; n > 0 {
 		lead = say("For * no call of this process got a lock; "+number(n)+plural(n, " goes", " go")+" on trying.", brief(s.now.Sub(s.service.since)))
 	}
-	st := story{Says: "The lock store does not answer", Lead: lead, Note: visible(strings.TrimPrefix(s.service.err.Error(), guard.ErrUnavailable.Error()+": "))}
+	st := story{Says: "The lock store does not answer", Lead: lead, Note: visibleLines(strings.TrimPrefix(s.service.err.Error(), guard.ErrUnavailable.Error()+": "))}
 	if n := len(s.leases); n > 0 {
 		st.Lead = append(st.Lead, say(" * still "+plural(n, "stands", "stand")+", and work is cancelled when its lease ends.", count(n, "lease"))...)
 		st.Bars = leaseBars(s)

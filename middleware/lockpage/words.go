@@ -119,6 +119,15 @@ func visible(s string) string {
 	return b.String()
 }
 
+// visibleLines is visible for an error, whose line breaks the style sheet shows as such.
+func visibleLines(s string) string {
+	lines := strings.Split(strings.ReplaceAll(s, "\r\n", "\n"), "\n")
+	for i, line := range lines {
+		lines[i] = visible(line)
+	}
+	return strings.Join(lines, "\n")
+}
+
 func unseen(r rune) bool {
 	return r != ' ' && !unicode.IsGraphic(r) || r != ' ' && unicode.IsSpace(r) || r == unicode.ReplacementChar
 }

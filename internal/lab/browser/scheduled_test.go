@@ -16,7 +16,7 @@ import (
 	"github.com/holdfast-go/holdfast/middleware/lockpage"
 )
 
-var errExport = errors.New("<img src=x onerror=alert(1)> write /" + strings.Repeat("x", 90) + ": no space left on device")
+var errExport = errors.New("<img src=x onerror=alert(1)> write /" + strings.Repeat("x", 90) + ": no space left on device\n<br>cleanup failed")
 
 // scheduled is a day of jobs with every outcome. The worker was down for some hours.
 func scheduled(t *testing.T, query string) string {
@@ -61,6 +61,16 @@ func TestJobsShowTheirStripsAndErrorsAtBothWidths(t *testing.T) {
 		assert.Equal(t, []string{"failed", "dead", "overdue", "running", "succeeded", "scheduled"},
 			eval[[]string](b, `[...document.querySelectorAll('.jobs td:nth-child(2)')].map(e => e.innerText)`))
 		assert.Equal(t, 6, eval[int](b, `[...document.querySelectorAll('.strip svg')].filter(e => e.clientWidth >= 160).length`))
+	}
+}
+
+// innerText has a line break only where the page shows one.
+func TestErrorsKeepTheirLineBreaksAndStayText(t *testing.T) {
+	for query, places := range map[string][]string{"": {".lead", ".jobs .wide .cut"}, "name=billing/export": {".lead", ".runs .wide"}} {
+		b := open(t, look{width: 1280, height: 1400}, serve(t, scheduled(t, query)))
+		for _, place := range places {
+			assert.Contains(t, eval[string](b, `document.querySelector('`+place+`').innerText`), "device\n<br>cleanup failed", place)
+		}
 	}
 }
 
