@@ -184,7 +184,7 @@ func (r *replica) look(ctx context.Context) result {
 	}
 	r.saw(ctx, rec)
 	if until := rec.future(now); !until.IsZero() {
-		return result{record: rec, err: fmt.Errorf("%w: %q is recorded as done until %s, but it is %s; %v",
+		return result{record: rec, err: fmt.Errorf("%w: %q is recorded as done until %s, but it is %s; %w",
 			errFuture, r.name, until.Format(time.RFC3339), now.Format(time.RFC3339), advice.FutureRecord.WithName(r.name.String()))}
 	}
 	r.idle, r.version, r.unsaved = true, saved.Version, nil

@@ -19,7 +19,7 @@ func ForCommand() { command.Store(true) }
 
 // Text is one message in both wordings, in which "{}" stands for a value. It is an error, so that
 // it can be wrapped and found with errors.As.
-type Text struct{ Go, Command string }
+type Text struct{ Go, Command string } //nolint:errname // It is part of an error, and none by itself.
 
 func (t Text) Error() string {
 	if command.Load() {

@@ -5,6 +5,8 @@ import "fmt"
 // Each of these has a test that follows the command's wording and sees the error go.
 
 // Advice for databases.
+//
+//nolint:errname // These are errors only so that they can be wrapped.
 var (
 	PostgresSchema = Text{
 		"a table or function is missing. If any schema has the table holdfast, select that one with pgstore.InSchema or " +
@@ -56,6 +58,8 @@ var (
 )
 
 // Advice for Redis.
+//
+//nolint:errname // These are errors only so that they can be wrapped.
 var (
 	RedisCluster = Text{"use a Cluster client (redis.NewClusterClient)", "give one --store for a Cluster, since several make a Redlock"}
 	RedisSingle  = Text{"use redis.NewClient", "remove addr from the URL"}
@@ -72,6 +76,8 @@ var (
 )
 
 // Advice for jobs.
+//
+//nolint:errname // These are errors only so that they can be wrapped.
 var (
 	NameOfJob = Text{
 		"package job runs this name; job.Forget frees it",

@@ -114,7 +114,9 @@ func describe(f guard.Finding) finding {
 		d.Status = "warning"
 	}
 	if cure, ok := errors.AsType[advice.Text](f.Err); ok {
-		d.Advice, d.Error = cmp.Or(d.Advice, cure.Error()), strings.Replace(d.Error, cure.Error()+": ", "", 1)
+		if before, after, found := strings.Cut(d.Error, cure.Error()+": "); found {
+			d.Advice, d.Error = cmp.Or(d.Advice, cure.Error()), before+after
+		}
 	}
 	return d
 }

@@ -62,6 +62,32 @@ func TestTypedInput(t *testing.T) {
 		out, _ := typedLine(t, "run"+store+" x -- REDISCLI_AUTH=hush true")
 		assert.NotContains(t, out, "hush")
 	})
+	t.Run("the flag of another client gets our spelling", func(t *testing.T) {
+		for flag, ours := range map[string]string{"--ssl-ca=ca.pem": "--cacert", "--tls": "rediss://", "-phush": "--password-file", "-u": "--store"} {
+			out, _ := typedLine(t, "ls"+store+" "+flag)
+			assert.Contains(t, out, "; use "+ours)
+			assert.NotContains(t, out, "hush")
+		}
+	})
+	t.Run("an ignored variable is named", func(t *testing.T) {
+		for variable := range strings.FieldsSeq("HOLDFAST_PASSWORD_FILE HOLDFAST_SENTINEL_PASSWORD_FILE HOLDFAST_CACERT HOLDFAST_CERT " +
+			"HOLDFAST_KEY HOLDFAST_PASSWORD HOLDFAST_SCHEMA REDISCLI_AUTH") {
+			cmd := clitest.Command("ls", "--store", addr)
+			cmd.Env = append(cmd.Env, variable+"=hush")
+			out, err := cmd.CombinedOutput()
+			require.NoError(t, err, "%s", out)
+			assert.Contains(t, string(out), variable+" is ignored")
+			assert.NotContains(t, string(out), "hush")
+		}
+	})
+	t.Run("the warning about the zone does not depend on the season", func(t *testing.T) {
+		for zone, warns := range map[string]bool{"Europe/London": true, "Atlantic/Azores": true, "Africa/Abidjan": false} {
+			cmd := clitest.Command("job", "--once", "--store", addr, "--cron", "@yearly", "zoned", "--", "true")
+			cmd.Env = append(cmd.Env, "TZ="+zone)
+			out, _ := cmd.CombinedOutput()
+			assert.Equal(t, warns, strings.Contains(string(out), "set --tz"), zone)
+		}
+	})
 	t.Run("a warning appears once", func(t *testing.T) {
 		out, _ := typedLine(t, "ls"+store+"?db=1&db=2")
 		assert.Equal(t, 1, strings.Count(out, "more than once"), out)

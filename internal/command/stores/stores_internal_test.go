@@ -91,8 +91,40 @@ func TestPostgresURLWinsOverTheEnvironment(t *testing.T) {
 	assert.NotContains(t, c.RuntimeParams, "pool_max_conns")
 }
 
+// pgx would refuse or misread these as they are typed.
+func TestPostgresURLsOfEarlierReleasesKeepTheirMeaning(t *testing.T) {
+	for u, want := range map[string]string{
+		"POSTGRES://u:p@ss w+rd@A/db":                      "a 5432 u p@ss w+rd db map[]",
+		"postgres://u@a?dbname=db&&password=x@y=":          "a 5432 u x@y= db map[]",
+		"postgres://u:p@[fe80::1%eth0]:7/d b%2F":           "fe80::1%eth0 7 u p d b/ map[]",
+		"postgres://u:p@a/db?options=-c search_path=a+b":   "a 5432 u p db map[options:-c search_path=a+b]",
+		"postgres://u:p@/db?host=/run/my sockets&port=543": "/run/my sockets 543 u p db map[]",
+	} {
+		a, err := parseAddress(u)
+		require.NoError(t, err, u)
+		c, err := postgresConfig(a)
+		require.NoError(t, err, u)
+		assert.Equal(t, want, strings.TrimSpace(fmt.Sprintln(c.Host, c.Port, c.User, c.Password, c.Database, c.RuntimeParams)))
+	}
+}
+
+func TestParametersOfOtherClientsGetOurSpelling(t *testing.T) {
+	for u, says := range map[string]string{
+		"mysql://u@a/db?ssl-ca=ca.pem":          "use --cacert",
+		"mysql://u@a/db?useSSL=true":            "ssl-mode= for MySQL",
+		"mysql://u@a/db?socket=/run/mysql.sock": "use the parameter host",
+		"mysql://u@a/db?ssl-mode=on":            "VERIFY_CA",
+		"postgres://u@a/db?ssl-mode=REQUIRED":   "sslmode= for PostgreSQL",
+		"postgres://u@a/db?hostaddr=192.0.2.1":  "as the host",
+		"redis://a?ssl=true":                    "use rediss://",
+		"rediss://a?ssl_cert_reqs=none":         "use skip_verify=true",
+	} {
+		assert.ErrorContains(t, open(u), says, u)
+	}
+}
+
 func TestCredentialsAtAnyPositionOfAURLAreNotShown(t *testing.T) {
-	for _, u := range []string{"rediss://u@a:1/0?db=1&protocol=2", "a:1?master_name=m", "unix:///no/a?db=1", "postgres://u@a:1,b/db?sslmode=disable", "mysql://u@a:1/db?tls=true", "kubernetes://a:1/ns"} {
+	for _, u := range []string{"rediss://u@a:1/0?db=1&protocol=2", "a:1?master_name=m", "unix:///no/a?db=1", "postgres://u@a:1,b/db?sslmode=disable", "postgres://u@%2Frun:1/db", "mysql://u@a:1/db?tls=true", "kubernetes://a:1/ns"} {
 		for i := range len(u) + 1 {
 			for _, secret := range []string{":hush@", "u:7/hush@", ":?hush@", "?password=hush", "&password=hush"} {
 				typed := u[:i] + secret + u[i:]
@@ -136,6 +168,14 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 		require.NoError(t, err)
 		assert.Equal(t, []string{"a #"}, lines)
 	}
+}
+
+func TestOnlyAPEMBlockMayBeFollowedByNUL(t *testing.T) {
+	lines, err := cleanLines([]byte("-----END A-----\n\x00-----END B-----\n\x00"))
+	require.NoError(t, err)
+	assert.Equal(t, []string{"-----END A-----", "-----END B-----"}, lines)
+	_, err = cleanLines([]byte("password\n\x00"))
+	assert.ErrorContains(t, err, "not text")
 }
 
 func FuzzQuotesPreserveAnyPassword(f *testing.F) {

@@ -122,7 +122,7 @@ func withPasswords(t *testing.T) (dsn string, admin *sql.DB) {
 func TestLeadAndJobsOutlastAPassingRefusal(t *testing.T) {
 	t.Parallel()
 	dsn, admin := withPasswords(t)
-	pooled := bouncerFor(t, dsn, `"pooled_password" "first"`+"\n"+`"pooled_nologin" "first"`+"\n"+`"pooled_client" "first"`+"\n")
+	pooled := postgres.Bouncer(t, dsn, `"pooled_password" "first"`+"\n"+`"pooled_nologin" "first"`+"\n"+`"pooled_client" "first"`+"\n")
 	var all sync.WaitGroup
 	defer all.Wait()
 	// The cases mostly wait, so they run at once whatever the number of processors.
