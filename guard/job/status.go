@@ -189,7 +189,7 @@ func summarize(name string, r record, now time.Time) Info {
 		info.State = Unknown
 	case r.paused():
 		info.State = Paused
-	case reached(info.Next, now.Add(-overdueAfter-1)), reached(info.Next, now) && r.running() && r.Last().Leftover != "":
+	case reached(info.Next, now.Add(-overdueAfter-1)), r.blockedByLeftover(info.Next, now):
 		info.State = Overdue
 	case last.State != "":
 		info.State = last.State
@@ -197,6 +197,12 @@ func summarize(name string, r record, now time.Time) Info {
 		info.State = Scheduled
 	}
 	return info
+}
+
+// blockedByLeftover reports whether a run that lasts only for what its command has left behind holds up
+// the next one. Without a schedule in the record, a replica may be waiting to add its own.
+func (r record) blockedByLeftover(next, now time.Time) bool {
+	return r.running() && r.Last().Leftover != "" && reached(cmp.Or(next, r.Last().Began.Add(overdueAfter)), now)
 }
 
 func attemptOf(run runs.Run) Attempt {

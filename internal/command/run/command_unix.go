@@ -7,6 +7,7 @@ import (
 	"os"
 	"strconv"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -16,11 +17,14 @@ import (
 // command is the process that runs under the lock, with all that it has started.
 type command struct {
 	process *os.Process
-	witness witnesses          // the first ones, see pass
+	witness witnesses          // for pass alone
 	others  map[int]bool       // children that we had before
 	status  syscall.WaitStatus // of process; for whoever has seen ended
+	endedAt time.Time          // likewise
 	ended   chan struct{}      // closed when process has ended
 	gone    chan struct{}      // closed when nothing is left of the command
+
+	leftoverFailed bool // A process has outlived process, and not succeeded. It is for whoever has seen gone.
 }
 
 // start runs path with args, the first of which is its name. All files that our caller has
@@ -65,8 +69,10 @@ func (c *command) reap() {
 		case err != nil: // there are no children
 			return
 		case pid == c.process.Pid:
-			c.status, ended = status, true
+			c.status, c.endedAt, ended = status, time.Now(), true
 			close(c.ended)
+		case ended && status != 0:
+			c.leftoverFailed = true
 		}
 		if ended && len(c.others) > 0 && len(c.family()) == 0 {
 			return
@@ -92,33 +98,43 @@ func (c *command) signalAll(s syscall.Signal) {
 	}
 }
 
-// signalEach is signalAll for the processes that match. Those outside our group are also continued,
-// since no shell does that after the terminal has stopped them.
+// signalEach is signalAll for the processes that match. It spares what a process starts after it has
+// caught s, since that may be its clean-up. Those outside our group are also continued, which no shell
+// does after the terminal has stopped them.
 func (c *command) signalEach(s syscall.Signal, matches func(process) bool) {
+	family, seen, reacting := c.family(), map[int]bool{}, map[int]bool{}
 	if leader := (process{pid: c.process.Pid}); matches(leader) && c.process.Signal(s) == nil && leader.apart() {
 		_ = c.process.Signal(syscall.SIGCONT)
 	}
-	told := map[int]bool{c.process.Pid: true}
-	for more := true; more; {
-		more = false
-		for _, p := range c.family() {
-			if !told[p.pid] && matches(p) {
-				told[p.pid], more = true, true
-				if syscall.Kill(p.pid, s) == nil && p.apart() {
+	for first, more := true, true; more; first, family = false, c.family() {
+		more = first
+		for _, p := range family {
+			switch {
+			case seen[p.pid]:
+			case !first && reacting[p.parent]:
+				reacting[p.pid] = true
+			case matches(p):
+				reacting[p.pid], more = p.caught.has(s), true
+				if p.pid != c.process.Pid && syscall.Kill(p.pid, s) == nil && p.apart() {
 					_ = syscall.Kill(p.pid, syscall.SIGCONT)
 				}
 			}
+			seen[p.pid] = true
 		}
 	}
 }
 
 // process is one that the command has started, or that was started by one of those.
 type process struct {
-	pid, parent int
-	name        string
-	dead        bool   // and not reaped yet
-	ignored     uint64 // Bit n-1 is set if the process ignores signal n.
+	pid, parent     int
+	name            string
+	dead            bool // and not reaped yet
+	ignored, caught signalSet
 }
+
+type signalSet uint64
+
+func (set signalSet) has(s syscall.Signal) bool { return set>>(s-1)&1 != 0 }
 
 // apart reports whether p has left our process group, as GNU timeout and daemons do.
 func (p process) apart() bool {

@@ -44,13 +44,15 @@ func readProcess(id string) (p process, ok bool) {
 		return p, false // it has ended
 	}
 	start, end := strings.Index(string(stat), "("), strings.LastIndex(string(stat), ")")
-	const state, parent, sigignore = 0, 1, 30 // Source: proc_pid_stat(5), fields 3, 4 and 33
+	const state, parent, sigignore, sigcatch = 0, 1, 30, 31 // Source: proc_pid_stat(5), fields 3, 4, 33 and 34
 	fields := strings.Fields(string(stat[end+1:]))
-	if start < 0 || end < start || len(fields) <= sigignore {
+	if start < 0 || end < start || len(fields) <= sigcatch {
 		return p, false
 	}
 	p.pid, _ = strconv.Atoi(id)
-	p.ignored, _ = strconv.ParseUint(fields[sigignore], 10, 64)
+	ignored, _ := strconv.ParseUint(fields[sigignore], 10, 64)
+	caught, _ := strconv.ParseUint(fields[sigcatch], 10, 64)
+	p.ignored, p.caught = signalSet(ignored), signalSet(caught)
 	p.parent, err = strconv.Atoi(fields[parent])
 	p.name, p.dead = string(stat[start+1:end]), fields[state] == "Z" || fields[state] == "X"
 	return p, err == nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
@@ -50,6 +51,9 @@ func (o *jobObserver) Event(ctx context.Context, e guard.Event) {
 	o.leaseEnd.Event(ctx, e)
 	if e.Kind == guard.Lost {
 		holdOf(ctx).lost.Store(true)
+	}
+	if h := e.Holder; o.flags.now && e.Kind == guard.Waiting && h != nil && h.Rests && h.Token > 0 { // It may last for days.
+		o.log(`waiting for the cool-down of %q, as after "holdfast once"; %v`, h.Name, advice.CoolDown(h.Name, int64(h.Token)))
 	}
 }
 

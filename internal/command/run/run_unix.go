@@ -141,14 +141,11 @@ func (o options) execute(l lease, path string, signals <-chan os.Signal) (code i
 // supervise waits until nothing is left of a started command. It returns as execute does.
 func (o options) supervise(l lease, cmd *command, signals <-chan os.Signal, leftover func(string)) (code int, by syscall.Signal, err error) {
 	s := supervisor{lease: l, verb: o.verb(), margin: min(o.ttl/4, maxMargin), cmd: cmd, limit: o.timeout, leftover: leftover}
-	supervised := make(chan struct{})
-	defer close(supervised)
-	go func() {
-		cmd.pass(signals)
-		<-supervised
-		_ = cmd.process.Release() // Its descriptor would stay open until a garbage collection.
-	}()
+	defer func() { _ = cmd.process.Release() }() // Its descriptor would stay open until a garbage collection.
+	passed := make(chan syscall.Signal)
+	go func() { passed <- cmd.pass(signals) }()
 	s.run()
+	cutBy := <-passed
 	if s.told || s.overtime != nil {
 		o.tty.restore() // as a shell does for a job that it finds killed
 	}
@@ -157,6 +154,8 @@ func (o options) supervise(l lease, cmd *command, signals <-chan os.Signal, left
 		return code, 0, errLeaseEnded
 	case s.overtime != nil:
 		return cli.TimedOut, 0, s.overtime
+	case code == cli.OK && cutBy != 0: // Work in the background may be unfinished.
+		code, by = cli.Signalled+int(cutBy), cutBy
 	}
 	return code, by, exitError(code, by)
 }

@@ -98,14 +98,15 @@ func zombies(pids []int) (n int) {
 func TestASignalToEveryProcessAsFromSystemdIsNotRepeated(t *testing.T) {
 	t.Parallel()
 	l := clitest.Listen(t)
-	const counter = `exec setsid perl -e 'open(F, ">&=9"); $SIG{TERM} = sub { $n++ }; $SIG{USR1} = sub { syswrite(F, "$n\n"); exit 0 }; syswrite(F, "up\n"); sleep 1 while 1'`
+	const counter = `exec setsid perl -e 'open(F, ">&=9"); $SIG{TERM} = sub { $n++ }; $SIG{USR1} = sub { syswrite(F, "$n\n"); exit 0 }; syswrite(F, "$$\n"); sleep 1 while 1'`
 	p := begin(t, "run", redistest.Unique(t), l.Shell(counter))
-	require.Equal(t, "up", l.Next())
+	command, err := strconv.Atoi(l.Next())
+	require.NoError(t, err)
 	before := childrenOf(t, p.Process.Pid)
 	require.Len(t, before, 3, "the command and two witnesses")
 	p.Signal(syscall.SIGSTOP) // It then sees all of this at once, however busy the machine is.
 	var stopped syscall.WaitStatus
-	_, err := syscall.Wait4(p.Process.Pid, &stopped, syscall.WUNTRACED, nil)
+	_, err = syscall.Wait4(p.Process.Pid, &stopped, syscall.WUNTRACED, nil)
 	require.NoError(t, err)
 	for _, pid := range append(before, p.Process.Pid) {
 		require.NoError(t, syscall.Kill(pid, syscall.SIGTERM))
@@ -116,7 +117,7 @@ func TestASignalToEveryProcessAsFromSystemdIsNotRepeated(t *testing.T) {
 		now := childrenOf(t, p.Process.Pid)
 		return len(slices.DeleteFunc(now, func(pid int) bool { return slices.Contains(before, pid) })) == 2
 	}, soon, tick, "holdfast replaces its witnesses once it has dealt with the signal")
-	p.Signal(syscall.SIGUSR1)
+	require.NoError(t, syscall.Kill(command, syscall.SIGUSR1))
 	assert.Equal(t, "1", l.Next())
 	assert.Zero(t, p.End())
 }
@@ -179,4 +180,43 @@ func TestTimeoutStillLimitsTheWait(t *testing.T) {
 	p := begin(t, "run", redistest.Unique(t), []string{"--", "sleep", "0.5"}, "--timeout", "0.1")
 	assert.Zero(t, p.End(), "a bare number does not limit the run")
 	assert.Contains(t, p.Err.String(), "--timeout 0.1s")
+}
+
+func TestASignalThatEndsWorkInTheBackgroundInterruptsTheRun(t *testing.T) {
+	t.Parallel()
+	for worker, tc := range map[string]struct {
+		code  int
+		state job.State
+	}{"exec sleep 1000": {143, job.Dead}, "trap 'exit 0' TERM; while :; do sleep 0.01; done": {0, job.Succeeded}} {
+		t.Run(string(tc.state), func(t *testing.T) {
+			f := newFleet(t)
+			p := f.shell("("+worker+") & exit 0", f.once()...)
+			require.Eventually(t, func() bool { return strings.Contains(f.status().Last().Error, "left behind") }, soon, tick)
+			p.Signal(syscall.SIGTERM)
+			assert.Equal(t, tc.code, p.End())
+			assert.Equal(t, tc.state, f.status().State)
+		})
+	}
+}
+
+func TestACleanUpDoesNotGetTheSignalThatStartedIt(t *testing.T) {
+	t.Parallel()
+	for cleanUp, target := range map[string]int{"sleep 0.3": 1, "sleep 0.03; timeout 5 sleep 0.3": -1} {
+		l := clitest.Listen(t)
+		p := begin(t, "run", redistest.Unique(t), l.Shell(`mkfifo '`+l.Dir()+`/never'; trap '`+cleanUp+`; echo $? >&9; exit' TERM; echo up >&9; read x <'`+l.Dir()+`/never'`))
+		require.Equal(t, "up", l.Next())
+		require.NoError(t, syscall.Kill(target*p.Process.Pid, syscall.SIGTERM))
+		assert.Equal(t, "0", l.Next(), cleanUp)
+		p.End()
+	}
+}
+
+func TestAnInterruptThatTheCommandSurvivesSparesLaterWork(t *testing.T) {
+	t.Parallel()
+	l := clitest.Listen(t)
+	p := begin(t, "run", redistest.Unique(t), l.Shell(`trap 'go=1' INT; echo up >&9; until [ "$go" ]; do sleep 0.01; done; (sleep 0.5; echo finished >&9) &`))
+	require.Equal(t, "up", l.Next())
+	p.Signal(syscall.SIGINT)
+	assert.Equal(t, "finished", l.Next())
+	assert.Zero(t, p.End())
 }

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
 // witnesses show who else has received a signal that came to holdfast. Keys and shells send one to
@@ -25,6 +27,7 @@ func (w witnesses) dismiss() {
 type witness struct {
 	alive *os.File      // it ends when we close this, or are gone
 	ended chan struct{} // closed then
+	wait  time.Duration // for it to end after a signal has come to us
 }
 
 // hearsayWithin is how long a signal takes at most from the first process of a group to the last.
@@ -53,7 +56,10 @@ func newWitness(apart bool) *witness {
 		return nil
 	}
 	_ = cat.Release() // It is reaped with the command, and needs no descriptor.
-	w := &witness{alive: alive, ended: make(chan struct{})}
+	w := &witness{alive: alive, ended: make(chan struct{}), wait: hearsayWithin}
+	if apart { // A holdfast around this one goes first, and its signal ends this witness too.
+		w.wait *= time.Duration(2*max(len(cli.LocksAround()), 1) - 1)
+	}
 	go func() {
 		_, _ = end.Read(make([]byte, 1))
 		_ = end.Close()
@@ -70,7 +76,7 @@ func (w *witness) saw() bool {
 	select {
 	case <-w.ended:
 		return true
-	case <-time.After(hearsayWithin):
+	case <-time.After(w.wait):
 		return false
 	}
 }
