@@ -36,7 +36,7 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 		}
 		return guard.Findings{{Topic: "connection", Text: "the server's settings cannot be read", Err: err}}
 	}
-	found := guard.Findings{c.versionFinding(), c.persistenceFinding(), c.replicasFinding(), c.schemaFinding()}
+	found := guard.Findings{c.versionFinding(), c.persistenceFinding(), c.replicasFinding(), c.schemaFinding(s.schema)}
 	if found.Err() != nil {
 		return found
 	}
@@ -107,15 +107,15 @@ func (c *settings) replicasFinding() guard.Finding {
 	return f
 }
 
-func (c *settings) schemaFinding() guard.Finding {
+func (c *settings) schemaFinding(selected string) guard.Finding {
 	f := guard.Finding{Topic: "schema", Text: "the locks are in the schema " + c.schema}
 	var steps []string
 	if c.schema == "" {
 		f.Text = "this store finds no table holdfast"
 	} else if !c.migrated {
-		steps = append(steps, advice.PostgresUpgrade.Error())
+		steps = append(steps, advice.PostgresUpgrade(selected).Error())
 	}
-	cure := advice.PostgresSchema
+	cure := advice.PostgresSchema(selected)
 	if c.others != "" { // A migration would add a second table.
 		f.Text += "; there is a table holdfast in " + c.others
 		cure = advice.PostgresOtherSchema

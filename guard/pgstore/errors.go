@@ -140,11 +140,11 @@ func (s *Store) explain(ctx context.Context, access *storekit.Access, err error)
 	case refusesLogin(err, unsent != nil):
 		return s.login.Refused(err)
 	case code == insufficientPrivilege && unsent == nil:
-		return access.Refused(fmt.Errorf("%w: %w", advice.PostgresGrant, err))
+		return access.Refused(fmt.Errorf("%w: %w", advice.PostgresGrant(s.schema), err))
 	case slices.Contains(missing, code) && access.Passing():
 	case slices.Contains(missing, code):
-		return fmt.Errorf("%w: %w: %w", guard.ErrUnsupported, advice.PostgresSchema, err)
-	case strings.Contains(err.Error(), "unsupported startup parameter: search_path"):
+		return fmt.Errorf("%w: %w: %w", guard.ErrUnsupported, advice.PostgresSchema(s.schema), err)
+	case mentions(err, []string{"unsupported startup parameter: search_path", "unsupported startup parameter: options", "parameter in options: search_path"}):
 		return s.login.Refused(fmt.Errorf("%w: %w", advice.PgBouncerSearchPath, err))
 	case strings.Contains(err.Error(), "bouncer config error"):
 		return s.setupError(fmt.Errorf("PgBouncer has no such database, or no user for it: %w", err))

@@ -8,29 +8,13 @@ import "fmt"
 //
 //nolint:errname // These are errors only so that they can be wrapped.
 var (
-	PostgresSchema = Text{
-		"a table or function is missing. If any schema has the table holdfast, select that one with pgstore.InSchema or " +
-			"ALTER ROLE ... SET search_path, since a second table would admit a second holder. " +
-			"Then run the SQL of pgstore.Schema there in a migration (with InSchema, that of Store.Schema)",
-		`a table or function is missing, which "holdfast schema --apply" creates. If any schema has the table holdfast, ` +
-			"select that one with --schema, since a second table would admit a second holder",
-	}
-	PostgresUpgrade = Text{
-		"the functions are those of an older release, so run the migration in this schema",
-		`the functions are those of an older release, so run "holdfast schema --apply"`,
-	}
 	PostgresOtherSchema = Text{
 		"processes exclude each other only within one table, so give them the same pgstore.InSchema or search_path",
 		"processes exclude each other only within one table, so give them the same --schema or search_path",
 	}
-	PostgresGrant = Text{
-		"the role needs USAGE on the schema, and GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast, holdfast_saved",
-		`as the owner of the tables, run "GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast, holdfast_saved TO role" ` +
-			"for this role, which also needs CONNECT, and USAGE on the schema",
-	}
 	PgBouncerSearchPath = Text{
 		"behind PgBouncer use pgstore.InSchema or ALTER ROLE ... SET search_path",
-		"behind PgBouncer, replace search_path in the URL by --schema",
+		"behind PgBouncer, leave search_path and options out of the URL, and select a schema with --schema",
 	}
 	PgBouncerStatements = Text{
 		"behind PgBouncer pgx needs default_query_exec_mode=exec, and lib/pq binary_parameters=yes",
@@ -53,7 +37,10 @@ var (
 		`as an administrator, run "GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast TO user" for this user, once the table exists`,
 	}
 	MySQLNameless = Text{
-		Command: "if this is a certificate that MySQL has generated, add ssl-mode=VERIFY_CA to the URL to verify only its CA",
+		Command: "if this is a certificate that MySQL has generated, verify only its CA: put ssl-mode=VERIFY_CA in the URL, in place of any tls",
+	}
+	MySQLNeedsTLS = Text{
+		Command: "add ssl-mode=VERIFY_IDENTITY to the URL, or ssl-mode=REQUIRED to trust any certificate",
 	}
 )
 
@@ -91,6 +78,41 @@ var (
 		`correct the clocks, then run "holdfast jobs --forget {}"`,
 	}
 )
+
+// PostgresSchema is the advice for a missing table or function. Here and below the schema is that of
+// pgstore.InSchema, or empty.
+func PostgresSchema(schema string) Text {
+	return Text{
+		"a table or function is missing. If any schema has the table holdfast, select that one with pgstore.InSchema or " +
+			"ALTER ROLE ... SET search_path, since a second table would admit a second holder. " +
+			"Then run the SQL of pgstore.Schema there in a migration (with InSchema, that of Store.Schema)",
+		"a table or function is missing. If another schema has the table holdfast, select that one with --schema, " +
+			"since a second table would admit a second holder. Otherwise run " + apply(schema),
+	}
+}
+
+// PostgresUpgrade is the advice for the tables and functions of an older release.
+func PostgresUpgrade(schema string) Text {
+	const old = "the functions are those of an older release, so run "
+	return Text{old + "the migration in this schema", old + apply(schema)}
+}
+
+// PostgresGrant is the advice for a missing right.
+func PostgresGrant(schema string) Text {
+	grant := "GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast, holdfast_saved TO role"
+	if schema != "" {
+		grant = fmt.Sprintf("GRANT USAGE ON SCHEMA %[1]s TO role; GRANT SELECT, INSERT, UPDATE, DELETE ON %[1]s.holdfast, %[1]s.holdfast_saved TO role", schema)
+	}
+	text := `as the owner of the tables, run "` + grant + `" for this role, which needs USAGE on their schema`
+	return Text{text, text}
+}
+
+func apply(schema string) string {
+	if schema != "" {
+		schema = " --schema " + schema
+	}
+	return `"holdfast schema --apply` + schema + `"`
+}
 
 // CoolDown is the advice for a name that stays taken without a holder.
 func CoolDown(name string, token int64) Text {

@@ -124,7 +124,7 @@ func (o *schemaOptions) script(store *stores.Store) (script string, err error) {
 			script = mysqlstore.Migration()
 		}
 	default:
-		err = errors.New("locks need --dialect postgres, or mysql without --schema; otherwise add --only fences")
+		err = errors.New("locks need --dialect postgres, or mysql or mariadb without --schema; otherwise add --only fences")
 	}
 	if err != nil || o.only == "locks" {
 		return script, err

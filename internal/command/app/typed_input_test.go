@@ -63,7 +63,7 @@ func TestTypedInput(t *testing.T) {
 		assert.NotContains(t, out, "hush")
 	})
 	t.Run("the flag of another client gets our spelling", func(t *testing.T) {
-		for flag, ours := range map[string]string{"--ssl-ca=ca.pem": "--cacert", "--tls": "rediss://", "-phush": "--password-file", "-u": "--store"} {
+		for flag, ours := range map[string]string{"--ssl-ca=ca.pem": "--cacert", "--tls": "rediss://", "-phush": "--password-file", "-u": "the URL of --store"} {
 			out, _ := typedLine(t, "ls"+store+" "+flag)
 			assert.Contains(t, out, "; use "+ours)
 			assert.NotContains(t, out, "hush")
@@ -79,6 +79,21 @@ func TestTypedInput(t *testing.T) {
 			assert.Contains(t, string(out), variable+" is ignored")
 			assert.NotContains(t, string(out), "hush")
 		}
+	})
+	t.Run("HOLDFAST_PREFIX is read as --prefix is", func(t *testing.T) {
+		cmd := clitest.Command("once", "--every=1d", "--store", addr, "prefixed", "--", "true")
+		cmd.Env = append(cmd.Env, `HOLDFAST_PREFIX="p:"`)
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+		assert.Contains(t, string(out), "count as part of it")
+		shown, _ := typedLine(t, `show --prefix "p:" prefixed`+store)
+		assert.Contains(t, shown, "cool-down")
+
+		cmd = clitest.Command("ls", "--store", addr)
+		cmd.Env = append(cmd.Env, "HOLDFAST_PREFIX=redis://u:hush@"+addr)
+		out, _ = cmd.CombinedOutput()
+		assert.Equal(t, cli.Usage, cmd.ProcessState.ExitCode())
+		assert.NotContains(t, string(out), "hush")
 	})
 	t.Run("the warning about the zone does not depend on the season", func(t *testing.T) {
 		for zone, warns := range map[string]bool{"Europe/London": true, "Atlantic/Azores": true, "Africa/Abidjan": false} {

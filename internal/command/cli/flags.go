@@ -140,6 +140,15 @@ func set(f *flag.FlagSet, def *flag.Flag, value string) error {
 	return fmt.Errorf("--%s %q: %w", def.Name, value, err)
 }
 
+// CheckVariable applies the rules of a [Verbatim] flag to the variable that stands in for it.
+func CheckVariable(name, value string) error {
+	if secretURL.MatchString(value) {
+		return fmt.Errorf("the value of %s %w", name, errMisplaced)
+	}
+	warnOfPadding(name, value)
+	return nil
+}
+
 // IsSwitch reports whether a flag needs no value.
 func IsSwitch(def *flag.Flag) bool {
 	b, ok := def.Value.(interface{ IsBoolFlag() bool })

@@ -42,6 +42,7 @@ var (
 	brokenScheme  = regexp.MustCompile(`^[a-zA-Z]+(:/|//)`)
 	hostAndPort   = regexp.MustCompile(`^(?:\[(.*)\]|([\pL\pN._-]*))(?::(.*))?$`)
 	socketHost    = regexp.MustCompile(`(?i)^%2f(?:[\w.-]|%2f|%3a|%20)*(?::\d+)?$`)
+	onlyPort      = regexp.MustCompile(`^:\d+$`)
 	parameterName = regexp.MustCompile(`^[\w.-]+$`)
 	strayPassword = regexp.MustCompile(`(?is)password\s*=|:.*@`)
 
@@ -172,7 +173,7 @@ func (a *Address) parseHosts(list string) error {
 	}
 	for text := range strings.SplitSeq(list, ",") {
 		host, err := parseHost(text, a.driver.port)
-		if socketHost.MatchString(text) && a.driver.name == postgresDriver {
+		if a.driver.name == postgresDriver && (socketHost.MatchString(text) || a.Query.Has("host") && onlyPort.MatchString(text)) {
 			host = text
 		} else if err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -107,6 +108,9 @@ func (c *Config) readEnvironment() error {
 	c.URLs = splitURLs(cmp.Or(store, old))
 	for _, file := range c.Files.flags() {
 		*file.path = cmp.Or(*file.path, Variable(file.name))
+		if _, set := os.LookupEnv(variableOf(file.name)); set && *file.path == "" {
+			cli.Warn("%s is ignored, since it is empty", variableOf(file.name))
+		}
 	}
 	return nil
 }
@@ -117,10 +121,15 @@ func variableOf(flag string) string {
 
 // Variable returns the value of the environment variable that stands in for a flag.
 func Variable(flag string) string {
-	value := cli.Clean(os.Getenv(variableOf(flag)))
+	value := os.Getenv(variableOf(flag))
+	if flag != "prefix" { // A trimmed prefix would select other locks than the same text does in a flag.
+		value = cli.Clean(value)
+	}
 	cli.Hide(value)
 	return value
 }
+
+var passwordVariable = regexp.MustCompile(`_(PASSWORD|PWD|AUTH|USER)$`)
 
 // warnOfIgnored names the variables for passwords and certificates that have no effect on a. Ours are not
 // used beside --store, since they may be meant for another server.
@@ -131,11 +140,9 @@ func (c *Config) warnOfIgnored(a Address) {
 		}
 	}
 	for variable := range strings.FieldsSeq("HOLDFAST_PASSWORD " + a.driver.variables) {
-		certificate := strings.HasSuffix(variable, "CERT")
-		if os.Getenv(variable) != "" && certificate && c.Files.CA+c.Files.Cert == "" {
-			cli.Warn("%s is ignored for the store; pass --cacert, --cert and --key", variable)
-		} else if os.Getenv(variable) != "" && !certificate && a.Password+a.Query.Get("password") == "" {
-			cli.Warn("%s is ignored for the store; pass --password-file", variable)
+		password := passwordVariable.MatchString(variable) && a.Password+a.Query.Get("password") != ""
+		if certificate := strings.HasSuffix(variable, "CERT") && c.Files.CA+c.Files.Cert != ""; os.Getenv(variable) != "" && !password && !certificate {
+			cli.Warn(`%s is ignored for the store, which takes its URL, --password-file, --cacert and --cert`, variable)
 		}
 	}
 }
@@ -160,7 +167,12 @@ func Open(c Config) (*Store, error) {
 	d := addresses[0].driver
 	for name, value := range map[string]*string{"prefix": &c.Prefix, "schema": &c.Schema} {
 		switch {
-		case *value == "" || name == d.namespace:
+		case *value == "":
+		case name == d.namespace && *value == Variable(name):
+			if err := cli.CheckVariable(variableOf(name), *value); err != nil {
+				return nil, err
+			}
+		case name == d.namespace:
 		case *value == Variable(name):
 			cli.Warn("%s is ignored, since %s takes no --%s", variableOf(name), d.name, name)
 			*value = ""

@@ -58,6 +58,7 @@ func openMySQL(_ Config, addresses []Address) (*Store, error) {
 }
 
 func mysqlDriver(config mysql.Config, secret *Password) *sqlDriver {
+	const accessDenied, secureTransportRequired = 1045, 3159
 	connect := func(ctx context.Context, password string) (driver.Conn, error) {
 		attempt := config
 		attempt.Passwd = password
@@ -68,10 +69,11 @@ func mysqlDriver(config mysql.Config, secret *Password) *sqlDriver {
 		conn, err := connector.Connect(ctx)
 		if e, ok := errors.AsType[x509.HostnameError](err); ok && len(e.Certificate.DNSNames)+len(e.Certificate.IPAddresses) == 0 {
 			err = fmt.Errorf("%w: %w", advice.MySQLNameless, err)
+		} else if errors.Is(err, &mysql.MySQLError{Number: secureTransportRequired}) {
+			err = fmt.Errorf("%w: %w", advice.MySQLNeedsTLS, err)
 		}
 		return conn, err
 	}
-	const accessDenied = 1045
 	return &sqlDriver{secret, connect, func(err error) bool { return errors.Is(err, &mysql.MySQLError{Number: accessDenied}) }}
 }
 
@@ -102,15 +104,17 @@ func mysqlConfig(a Address) (*mysql.Config, error) {
 		return nil, errors.New("ssl-mode=VERIFY_CA needs --cacert")
 	case a.TLS != nil && (c.TLSConfig == "false" || c.TLSConfig == "preferred"):
 		return nil, errors.New("--cacert and --cert need TLS: leave out the parameters tls and ssl-mode")
+	case socket != "" && c.TLSConfig != "skip-verify" && (a.TLS != nil || c.TLSConfig == "true"):
+		return nil, errors.New("a socket has no host name to verify: use ssl-mode=VERIFY_CA, or no TLS")
 	case a.TLS != nil:
 		if a.TLS.InsecureSkipVerify = c.TLSConfig == "skip-verify"; a.TLS.InsecureSkipVerify && a.TLS.RootCAs != nil {
 			a.TLS = accepting(a.TLS, "")
 		}
-		if c.AllowFallbackToPlaintext {
-			cli.Warn("a certificate is given, but allowFallbackToPlaintext permits a connection without TLS")
-		}
 		c.TLSConfig = rand.Text()
 		err = mysql.RegisterTLSConfig(c.TLSConfig, a.TLS)
+	}
+	if c.AllowFallbackToPlaintext && (a.TLS != nil || c.TLS != nil && c.TLSConfig != "preferred") {
+		cli.Warn("allowFallbackToPlaintext permits a connection without TLS")
 	}
 	if c.Net, c.Addr = "unix", socket; socket == "" {
 		host, port, _ := net.SplitHostPort(a.Hosts[0])

@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"os"
 	"regexp"
@@ -68,10 +69,11 @@ func PostgresSchema(schema string) (string, error) {
 	return store.Schema(), nil
 }
 
-// unusedParameter matches those for a service's pgxpool, and those with which libpq tunes what pgx lacks or always does.
-var unusedParameter = regexp.MustCompile(`^(pool_|keepalives|gssencmode=(disable|prefer)$|(sslcompression|gsslib|fallback_application_name|load_balance_hosts)=)`)
-
-var withPort = regexp.MustCompile(`:\d+$`)
+var (
+	// unusedParameter matches those for a service's pgxpool, and those with which libpq tunes what pgx lacks or always does.
+	unusedParameter = regexp.MustCompile(`^(pool_|keepalives|gssencmode=(disable|prefer)$|client_encoding=auto$|(sslcompression|gsslib|fallback_application_name|load_balance_hosts)=)`)
+	withPort        = regexp.MustCompile(`:\d+$`)
+)
 
 // postgresURL escapes what earlier releases accept as it is, and pgx would misread: "@" in a password, and
 // spaces and "=" in a value. The parameter without is left out.
@@ -85,34 +87,51 @@ func postgresURL(a Address, without string) string {
 		hosts = append(hosts, host)
 	}
 	for _, key := range a.keys {
-		if pair := key + "=" + escape(a.Query.Get(key)); key != without && !unusedParameter.MatchString(pair) {
-			query = append(query, pair)
+		if key != without {
+			query = append(query, key+"="+escape(a.Query.Get(key)))
 		}
 	}
 	return fmt.Sprintf("postgres://%s:%s@%s/%s?%s", escape(a.User), escape(a.Password), strings.Join(hosts, ","),
 		escape(strings.TrimPrefix(a.Path, "/")), strings.Join(query, "&"))
 }
 
+// checkPostgres refuses a URL that leaves open where the locks are, and warns of variables that decide that.
+func checkPostgres(a Address) error {
+	if strings.Contains(a.User+a.Query.Get("user"), ":") { // Errors quote the user.
+		return errors.New("the user contains a colon; do not escape the one before the password")
+	}
+	database := len(a.Path) > 1 || a.Query.Has("dbname")
+	if !database && !a.Query.Has("service") || slices.Equal(a.Query["dbname"], []string{""}) {
+		return errors.New("the URL names no database: add /NAME after the host")
+	}
+	for key, named := range map[string]bool{
+		"host": len(a.Hosts) > 0, "port": len(a.Hosts) > 1 || withPort.MatchString(strings.Join(a.Hosts, "")),
+		"user": a.User != "", "database": database, "options": false, "service": false,
+	} {
+		if variable := "PG" + strings.ToUpper(key); named && a.Query.Has(key) && a.Query.Get(key) == "" {
+			return fmt.Errorf("%s would erase the %s", a.parameter(key), key)
+		} else if !named && !a.Query.Has(key) && os.Getenv(variable) != "" { // It may be meant for the child command.
+			cli.Warn("the URL has no %s, so %s may apply to the store", key, variable)
+		}
+	}
+	return nil
+}
+
 func postgresConfig(a Address) (*pgx.ConnConfig, error) {
-	switch mode := cmp.Or(a.Query.Get("sslmode"), map[string]string{"true": "require"}[a.Query.Get("ssl")]); {
-	case len(a.Path) < 2 && a.Query.Get("dbname")+a.Query.Get("service") == "":
-		return nil, errors.New("the URL names no database: add /NAME after the host")
-	case strings.Contains(a.User+a.Query.Get("user"), ":"): // Errors quote the user.
-		return nil, errors.New("the user contains a colon; do not escape the one before the password")
+	if err := checkPostgres(a); err != nil {
+		return nil, err
+	}
+	switch mode := a.Query.Get("sslmode"); {
 	case a.TLS == nil:
 	case mode == "disable" || mode == "allow" || mode == "prefer":
 		return nil, errors.New("--cacert and --cert need TLS: leave out sslmode, or set it to verify-full")
 	case mode == "require" && a.TLS.RootCAs != nil: // libpq does the same.
-		a.Query["sslmode"], a.keys = []string{"verify-ca"}, append(a.keys, "sslmode")
+		a.Query.Set("sslmode", "verify-ca")
 	case mode == "":
-		a.Query["sslmode"], a.keys = []string{"verify-full"}, append(a.keys, "sslmode")
+		a.Query.Set("sslmode", "verify-full")
 	}
-	// These may be meant for the child command, but they also decide where the locks are.
-	inURL := map[string]bool{"user": a.User != "", "port": len(a.Hosts) > 1 || withPort.MatchString(strings.Join(a.Hosts, ""))}
-	for _, key := range []string{"port", "user", "options", "service"} {
-		if variable := "PG" + strings.ToUpper(key); os.Getenv(variable) != "" && !inURL[key] && !a.Query.Has(key) {
-			cli.Warn("the URL has no %s, so %s applies to the store", key, variable)
-		}
+	if strings.HasPrefix(a.Query.Get("sslmode"), "verify") { // It goes last, or ssl=true would weaken it.
+		a.keys = append(a.keys, "sslmode")
 	}
 	config, err := pgx.ParseConfig(postgresURL(a, ""))
 	if err != nil { // It quotes the URL, so the culprit is found by leaving out one parameter at a time.
@@ -123,6 +142,7 @@ func postgresConfig(a Address) (*pgx.ConnConfig, error) {
 		}
 		return nil, errors.New("the PostgreSQL driver refuses a PG* variable of the environment, or several parameters of the URL")
 	}
+	maps.DeleteFunc(config.RuntimeParams, func(key, value string) bool { return unusedParameter.MatchString(key + "=" + value) })
 	for key := range config.RuntimeParams { // The server would quote one that it does not know.
 		if a.followsPassword(key) && !slices.Contains([]string{"application_name", "search_path", "options"}, key) {
 			return nil, fmt.Errorf("%s is unknown to the driver; put the password last", a.parameter(key))

@@ -109,6 +109,9 @@ func checkRedis(a Address) error {
 	case cluster && db != 0:
 		cli.Warn("the database number is ignored: on a Cluster, locks are in database 0")
 	}
+	if skip, _ := strconv.ParseBool(a.Query.Get("skip_verify")); skip && a.files.CA != "" {
+		cli.Warn("the CA is ignored, since the URL has skip_verify")
+	}
 	if a.User != "" && a.Password == "" {
 		cli.Warn(`the user in the URL is ignored without a password; a password alone needs a colon before it`)
 	}

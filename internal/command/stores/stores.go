@@ -30,7 +30,7 @@ const redisDriver, postgresDriver = "Redis", "PostgreSQL"
 
 var drivers = []*kind{
 	{redisDriver, []string{"redis", "valkey", "unix"}, []string{"rediss", "valkeys"}, "6379", "prefix", "REDISCLI_AUTH VALKEYCLI_AUTH", openRedis},
-	{postgresDriver, []string{"postgres", "postgresql"}, nil, "", "schema", "", openPostgres},
+	{postgresDriver, []string{"postgres", "postgresql"}, nil, "", "schema", "PGREQUIRESSL PGSSLCRL PGSSLCRLDIR PGREQUIREPEER PGSSLMINPROTOCOLVERSION", openPostgres},
 	{"MySQL", []string{"mysql", "mariadb"}, nil, "", "", "MYSQL_PWD", openMySQL},
 	{"Kubernetes", []string{"kubernetes"}, nil, "443", "", "", openKubernetes},
 	{"etcd", []string{"etcd"}, []string{"etcds"}, "2379", "prefix", "ETCDCTL_USER ETCDCTL_PASSWORD ETCDCTL_CACERT ETCDCTL_CERT", withoutEtcd},

@@ -1,6 +1,8 @@
 package stores
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net/url"
 	"os"
@@ -31,7 +33,9 @@ func TestWrongURLsNameTheirCause(t *testing.T) {
 		"port":            "a: a:0 user:hush redis://:hush@a:x",
 		"%23":             "redis://:1#hush@a redis://u:hush/hush@a redis://u:hush%@a postgres://u:1?hush=@a/db",
 		"scheme":          "http://u:hush@a redis:/:hush@a",
-		"database":        "redis://u:hush@a/zero postgres://a",
+		"database":        "redis://u:hush@a/zero postgres://a postgres://a/db?dbname= postgres://a/db?database=",
+		"would erase":     "postgres://a:1/db?port= postgres://u@a/db?user=",
+		"no host name":    "mysql://u@/db?host=/no/socket&tls=true",
 		"parameter ttl":   "redis://u:hush@a?ttl=3",
 		"sslmode":         "postgres://u:hush@a/db?sslmode=on",
 		"%26":             "a?master_name=m&password=x&hush=1 postgres://a/db?password=x&hush=1",
@@ -108,6 +112,17 @@ func TestPostgresURLsOfEarlierReleasesKeepTheirMeaning(t *testing.T) {
 	}
 }
 
+func TestSSLTrueDoesNotWeakenTheVerification(t *testing.T) {
+	for query, files := range map[string]*tls.Config{"sslmode=verify-full&ssl=true": nil, "ssl=true": {RootCAs: x509.NewCertPool()}} {
+		a, err := parseAddress("postgres://u@a/db?" + query)
+		require.NoError(t, err)
+		a.TLS = files
+		c, err := postgresConfig(a)
+		require.NoError(t, err)
+		assert.False(t, c.TLSConfig.InsecureSkipVerify, query)
+	}
+}
+
 func TestParametersOfOtherClientsGetOurSpelling(t *testing.T) {
 	for u, says := range map[string]string{
 		"mysql://u@a/db?ssl-ca=ca.pem":          "use --cacert",
@@ -116,8 +131,9 @@ func TestParametersOfOtherClientsGetOurSpelling(t *testing.T) {
 		"mysql://u@a/db?ssl-mode=on":            "VERIFY_CA",
 		"postgres://u@a/db?ssl-mode=REQUIRED":   "sslmode= for PostgreSQL",
 		"postgres://u@a/db?hostaddr=192.0.2.1":  "as the host",
+		"postgres://u@a/db?sslcrl=revoked.pem":  "cannot enforce",
 		"redis://a?ssl=true":                    "use rediss://",
-		"rediss://a?ssl_cert_reqs=none":         "use skip_verify=true",
+		"rediss://a?ssl_cert_reqs=none":         "?skip_verify=true",
 	} {
 		assert.ErrorContains(t, open(u), says, u)
 	}

@@ -97,7 +97,7 @@ func TestEachPieceOfAdviceIsFollowedByATest(t *testing.T) {
 	require.NoError(t, err)
 	tests, err := os.ReadFile("command_advice_test.go")
 	require.NoError(t, err)
-	names := regexp.MustCompile(`(?m)^(?:\t(\w+) += Text\{|func (\w+))`).FindAllStringSubmatch(string(texts), -1)
+	names := regexp.MustCompile(`(?m)^(?:\t(\w+) += Text\{|func ([A-Z]\w+))`).FindAllStringSubmatch(string(texts), -1)
 	require.Greater(t, len(names), 20)
 	for _, name := range names {
 		assert.Regexp(t, `advice\.`+name[1]+name[2]+`\b`, string(tests))
@@ -113,7 +113,7 @@ func TestAdviceOnPostgres(t *testing.T) {
 		require.NoError(t, err)
 	}
 	o = o.with("HOLDFAST_STORE=" + url)
-	o.follows("holdfast run a -- true", advice.PostgresSchema)
+	o.follows("holdfast run a -- true", advice.PostgresSchema(""))
 	o.retypes("holdfast check --schema typo", advice.PostgresOtherSchema, "holdfast check --schema public")
 
 	app := o.with("HOLDFAST_STORE=" + strings.Replace(url, "postgres@", "app@", 1))
@@ -124,20 +124,27 @@ func TestAdviceOnPostgres(t *testing.T) {
 		}
 		out, _ := app.try(script)
 		assert.NotContains(t, out, "schema --apply")
-		execute(strings.Replace(app.isAdvised(script, advice.PostgresGrant), "TO role", "TO app", 1))
-		app.isCured(strings.TrimSuffix(script, " --strict"), advice.PostgresGrant)
+		execute(strings.Replace(app.isAdvised(script, advice.PostgresGrant("")), "TO role", "TO app", 1))
+		app.isCured(strings.TrimSuffix(script, " --strict"), advice.PostgresGrant(""))
 	}
+
+	const inSchema = "holdfast job --now --schema locks report -- true"
+	o.follows(inSchema, advice.PostgresSchema("locks"))
+	execute(strings.ReplaceAll(app.isAdvised(inSchema, advice.PostgresGrant("locks")), "TO role", "TO app"))
+	app.isCured(inSchema, advice.PostgresGrant("locks"))
 
 	schema, err := os.ReadFile("../stores/pgstore/testdata/schema-a32893e.sql")
 	require.NoError(t, err)
 	old := strings.Replace(url, "/postgres?", "/old?", 1)
 	sqltest.Open(t, "pgx", old, string(schema))
-	o.with("HOLDFAST_STORE="+old).follows("holdfast check", advice.PostgresUpgrade)
+	o.with("HOLDFAST_STORE="+old).follows("holdfast check", advice.PostgresUpgrade(""))
 
 	o = o.with("B=" + postgres.Bouncer(t, url, ""))
 	const exec = "&default_query_exec_mode=exec"
 	o.retypes(`for i in 1 2; do holdfast ls --store "$B"; done`, advice.PgBouncerStatements, `for i in 1 2; do holdfast ls --store "$B`+exec+`"; done`)
-	o.retypes(`holdfast ls --store "$B`+exec+`&search_path=public"`, advice.PgBouncerSearchPath, `holdfast ls --store "$B`+exec+`" --schema public`)
+	for _, path := range []string{"&search_path=public", "&options=-c search_path=public"} {
+		o.retypes(`holdfast ls --store "$B`+exec+path+`"`, advice.PgBouncerSearchPath, `holdfast ls --store "$B`+exec+`" --schema public`)
+	}
 }
 
 func mysqlURL(s *mysqlserver.Server, user string) string {
@@ -179,6 +186,10 @@ func TestAdviceForTheCertificatesThatMySQLGenerates(t *testing.T) {
 	o.retypes(ls+`" --cacert $D/ca.pem`, advice.MySQLNameless, ls+`?ssl-mode=VERIFY_CA" --cacert $D/ca.pem`)
 	o.succeeds(ls + `?ssl-mode=required"`)
 	o.succeeds(ls + `?tls=skip-verify"`)
+	assert.Contains(t, o.succeeds(ls+`?ssl-mode=REQUIRED&allowFallbackToPlaintext=true"`), "without TLS")
+	sqltest.Open(t, "mysql", server.DSN(), "SET GLOBAL require_secure_transport = ON")
+	plain := "holdfast ls --store " + mysqlURL(server, mysqlserver.User)
+	o.retypes(plain, advice.MySQLNeedsTLS, plain+"?ssl-mode=REQUIRED")
 	for script, says := range map[string]string{
 		ls + `?ssl-mode=VERIFY_CA" --cacert $FOREIGN`:        "unknown authority",
 		ls + `?ssl-mode=REQUIRED" --cacert $FOREIGN`:         "unknown authority",
@@ -228,6 +239,7 @@ func TestAdviceOnJobs(t *testing.T) {
 	var token int64
 	_, err := fmt.Sscan(o.succeeds("holdfast show a | awk '/token/ { print $2 }'"), &token)
 	require.NoError(t, err)
+	o.isAdvised("holdfast job --now --wait 1s a -- true 2>&1 | grep 'waiting for the cool-down'", advice.CoolDown("a", token))
 	o.follows("holdfast run -n a -- true", advice.CoolDown("a", token))
 
 	o.succeeds(fmt.Sprintf(once, "b"))

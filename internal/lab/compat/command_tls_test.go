@@ -122,14 +122,15 @@ func TestCommandTakesTheURLsOfPsql(t *testing.T) {
 	s := proc.Use(t, postgres.Spec(postgres.NoSync, "unix_socket_directories=."))
 	data := filepath.Join(s.Dir, "data")
 	o = o.with("A="+s.Addr(), fmt.Sprint("P=", s.Port), "D="+data, "SOCKET="+strings.ReplaceAll(data, "/", "%2F"), "CA="+newAuthority(t).file,
-		"PGSERVICEFILE="+fileWith(t, fmt.Sprintf("[locks]\nhost=127.0.0.1\nport=%d\nuser=postgres\ndbname=postgres\n", s.Port)))
+		"PGSERVICEFILE="+fileWith(t, fmt.Sprintf("[locks]\nhost=127.0.0.1\nport=%d\nuser=postgres\ndbname=postgres\nkeepalives=1\n", s.Port)))
 	o.succeeds("holdfast schema --apply --store postgres://postgres@$A/postgres")
 	for _, url := range []string{
 		"postgres@$SOCKET:$P/postgres", "postgres@127.0.0.1,127.0.0.1/postgres?port=$P", "postgres@localhost:$P/postgres?host=$D",
-		"postgres@$A/other?dbname=postgres", "?service=locks", "postgres@$A/postgres?keepalives=1&keepalives_idle=30&gssencmode=disable",
+		"postgres@:$P/postgres?host=$D&client_encoding=auto", "postgres@$A/other?dbname=postgres", "?service=locks", "postgres@$A/postgres?keepalives=1&keepalives_idle=30&gssencmode=disable",
 	} {
 		o.succeeds(`psql -Xc 'SELECT 1' "postgresql://` + url + `" && holdfast run --store "postgresql://` + url + `" a -- true`)
 	}
+	assert.Contains(t, o.succeeds("PGDATABASE=other holdfast ls --store postgres://?service=locks"), "PGDATABASE may apply")
 	out, _ := o.try("holdfast ls --store postgres://postgres@$A/postgres?ssl=true")
 	assert.Contains(t, out, "server refused TLS")
 
@@ -139,6 +140,8 @@ func TestCommandTakesTheURLsOfPsql(t *testing.T) {
 		assert.Contains(t, o.succeeds("HOLDFAST_CACERT=$CA holdfast ls --store postgres://postgres@$A/postgres"), "HOLDFAST_CACERT is ignored")
 		assert.Contains(t, o.succeeds("PGSSLROOTCERT=$CA holdfast ls --store postgres://postgres@$A/postgres"), "without TLS")
 		assert.Contains(t, o.succeeds("holdfast ls --cacert $CA --store postgres://postgres@$SOCKET:$P/postgres"), "without TLS")
+		assert.Contains(t, o.succeeds("PGREQUIRESSL=1 holdfast ls --store postgres://postgres@$A/postgres"), "PGREQUIRESSL is ignored")
+		assert.Contains(t, o.succeeds("HOLDFAST_CACERT= HOLDFAST_STORE=postgres://postgres@$A/postgres holdfast ls"), "HOLDFAST_CACERT is ignored")
 		out, _ := o.try("HOLDFAST_CACERT=$CA HOLDFAST_STORE=postgres://postgres@$A/postgres holdfast ls")
 		assert.Contains(t, out, "server refused TLS")
 	})

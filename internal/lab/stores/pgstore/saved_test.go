@@ -55,7 +55,7 @@ func TestRunningStoresFollowTheMigration(t *testing.T) {
 		saved                       int // by the step before
 	}{
 		{name: "released schema", query: releasedSchema + "CREATE ROLE app LOGIN;" + grant + "holdfast TO app", advice: "pgstore.Schema"},
-		{name: "no rights", query: pgstore.Schema(), advice: "pgstore.Schema must also GRANT", holder: "web-1"},
+		{name: "no rights", query: pgstore.Schema(), advice: grant + "holdfast, holdfast_saved TO role", holder: "web-1"},
 		{name: "migrated", query: grant + "holdfast_saved TO app", holder: "web-1"},
 		{name: "released schema again", query: releasedSchema, saved: 2},
 		{name: "migrated again", query: pgstore.Schema(), holder: "web-1", saved: 3},
