@@ -5,7 +5,9 @@ package run
 import (
 	"errors"
 	"os"
+	"slices"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -17,14 +19,15 @@ import (
 // command is the process that runs under the lock, with all that it has started.
 type command struct {
 	process *os.Process
-	witness witnesses          // for pass alone
+	witness witnesses          // for the relay alone
 	others  map[int]bool       // children that we had before
 	status  syscall.WaitStatus // of process; for whoever has seen ended
 	endedAt time.Time          // likewise
 	ended   chan struct{}      // closed when process has ended
 	gone    chan struct{}      // closed when nothing is left of the command
 
-	leftoverFailed bool // A process has outlived process, and not succeeded. It is for whoever has seen gone.
+	witnessIDs sync.Map  // Their processes are our children, but no part of the command.
+	failedAt   time.Time // when a process last failed that had outlived process; for whoever has seen gone
 }
 
 // start runs path with args, the first of which is its name. All files that our caller has
@@ -42,7 +45,7 @@ func start(path string, args []string) (*command, error) {
 	}
 	// Before the command, which may ask for the keyboard at once: the system would stop us, and our
 	// shell would not hear of it while we start a process.
-	c.witness = newWitnesses()
+	c.witness = c.newWitnesses()
 	attr := &os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}}
 	var err error
 	c.process, err = os.StartProcess(path, args, attr)
@@ -71,8 +74,10 @@ func (c *command) reap() {
 		case pid == c.process.Pid:
 			c.status, c.endedAt, ended = status, time.Now(), true
 			close(c.ended)
-		case ended && status != 0:
-			c.leftoverFailed = true
+		default:
+			if _, witness := c.witnessIDs.LoadAndDelete(pid); !witness && ended && status != 0 {
+				c.failedAt = time.Now()
+			}
 		}
 		if ended && len(c.others) > 0 && len(c.family()) == 0 {
 			return
@@ -89,8 +94,7 @@ func (c *command) result() (code int, by syscall.Signal) {
 	return c.status.ExitStatus(), 0
 }
 
-// signalAll sends s to the command and to all that it has started, also to what starts
-// meanwhile.
+// signalAll sends s to the command and to all that it has started.
 func (c *command) signalAll(s syscall.Signal) {
 	c.signalEach(s, func(process) bool { return true })
 	if os.Getpid() == 1 && len(c.family()) == 0 { // of a container whose /proc tells nothing
@@ -98,43 +102,43 @@ func (c *command) signalAll(s syscall.Signal) {
 	}
 }
 
-// signalEach is signalAll for the processes that match. It spares what a process starts after it has
-// caught s, since that may be its clean-up. Those outside our group are also continued, which no shell
-// does after the terminal has stopped them.
+// signalEach is signalAll for the processes that match. It first stops them all, so that none can start
+// a process that misses s, and s misses the clean-up that it starts. Parents are stopped first and
+// continued last, so that they do not notice.
 func (c *command) signalEach(s syscall.Signal, matches func(process) bool) {
-	family, seen, reacting := c.family(), map[int]bool{}, map[int]bool{}
-	if leader := (process{pid: c.process.Pid}); matches(leader) && c.process.Signal(s) == nil && leader.apart() {
-		_ = c.process.Signal(syscall.SIGCONT)
+	var stopped []func(syscall.Signal) error
+	stop := func(send func(syscall.Signal) error) {
+		if send(syscall.SIGSTOP) == nil {
+			stopped = append(stopped, send)
+		}
 	}
-	for first, more := true, true; more; first, family = false, c.family() {
-		more = first
-		for _, p := range family {
-			switch {
-			case seen[p.pid]:
-			case !first && reacting[p.parent]:
-				reacting[p.pid] = true
-			case matches(p):
-				reacting[p.pid], more = p.caught.has(s), true
-				if p.pid != c.process.Pid && syscall.Kill(p.pid, s) == nil && p.apart() {
-					_ = syscall.Kill(p.pid, syscall.SIGCONT)
-				}
+	leader := process{pid: c.process.Pid}
+	if matches(leader) {
+		stop(func(s syscall.Signal) error { return c.process.Signal(s) })
+	}
+	for seen, before := map[int]bool{leader.pid: true}, -1; before < len(stopped); {
+		before = len(stopped)
+		for _, p := range c.family() {
+			if _, witness := c.witnessIDs.Load(p.pid); !seen[p.pid] && !witness && matches(p) {
+				stop(func(s syscall.Signal) error { return syscall.Kill(p.pid, s) })
 			}
 			seen[p.pid] = true
+		}
+	}
+	for _, next := range []syscall.Signal{s, syscall.SIGCONT} {
+		for _, send := range slices.Backward(stopped) {
+			_ = send(next) // It may have been killed meanwhile.
 		}
 	}
 }
 
 // process is one that the command has started, or that was started by one of those.
 type process struct {
-	pid, parent     int
-	name            string
-	dead            bool // and not reaped yet
-	ignored, caught signalSet
+	pid, parent int
+	name        string
+	dead        bool   // and not reaped yet
+	ignored     uint64 // Bit n-1 is set if the process ignores signal n.
 }
-
-type signalSet uint64
-
-func (set signalSet) has(s syscall.Signal) bool { return set>>(s-1)&1 != 0 }
 
 // apart reports whether p has left our process group, as GNU timeout and daemons do.
 func (p process) apart() bool {

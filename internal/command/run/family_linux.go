@@ -44,15 +44,13 @@ func readProcess(id string) (p process, ok bool) {
 		return p, false // it has ended
 	}
 	start, end := strings.Index(string(stat), "("), strings.LastIndex(string(stat), ")")
-	const state, parent, sigignore, sigcatch = 0, 1, 30, 31 // Source: proc_pid_stat(5), fields 3, 4, 33 and 34
+	const state, parent, sigignore = 0, 1, 30 // Source: proc_pid_stat(5), fields 3, 4 and 33
 	fields := strings.Fields(string(stat[end+1:]))
-	if start < 0 || end < start || len(fields) <= sigcatch {
+	if start < 0 || end < start || len(fields) <= sigignore {
 		return p, false
 	}
 	p.pid, _ = strconv.Atoi(id)
-	ignored, _ := strconv.ParseUint(fields[sigignore], 10, 64)
-	caught, _ := strconv.ParseUint(fields[sigcatch], 10, 64)
-	p.ignored, p.caught = signalSet(ignored), signalSet(caught)
+	p.ignored, _ = strconv.ParseUint(fields[sigignore], 10, 64)
 	p.parent, err = strconv.Atoi(fields[parent])
 	p.name, p.dead = string(stat[start+1:end]), fields[state] == "Z" || fields[state] == "X"
 	return p, err == nil

@@ -4,6 +4,8 @@ package run
 
 import (
 	"os"
+	"slices"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -14,125 +16,109 @@ import (
 type relay struct {
 	*command
 	signals <-chan os.Signal
+	hangsUp bool // The system tells only us when the terminal's connection is lost.
 
-	// A shell starts its background processes with INT and QUIT ignored. Those that have ignored
-	// the interrupt get TERM once the command has ended.
-	interrupt syscall.Signal
-	deaf      map[int]bool
-
-	late syscall.Signal // It asked to end when only leftover processes were at work.
+	interrupt syscall.Signal // INT or QUIT, until those that ignore it have been sent TERM
+	late      syscall.Signal // the first signal that the command itself has not lived to see
+	lateAt    time.Time
 }
 
-// pass relays signals until nothing is left of the command. If one has cut short what the command
-// left behind, it returns that signal.
-func (c *command) pass(signals <-chan os.Signal) (cutBy syscall.Signal) {
-	r, ended := relay{command: c, signals: signals, deaf: map[int]bool{}}, c.ended
-	for {
-		var s os.Signal
+// run returns when nothing is left of the command. If a signal has cut short what the command left
+// behind, it returns that signal.
+func (r *relay) run() (cutBy syscall.Signal) {
+	for ended := r.ended; ; {
+		var s syscall.Signal
 		select {
-		case s = <-signals:
-		case <-c.witness.inGroup.end():
+		case sig := <-r.signals:
+			s, _ = sig.(syscall.Signal)
+		case <-r.witness.inGroup.end():
 			s = r.following()
-		case <-c.witness.apart.end():
+		case <-r.witness.apart.end():
 			s = r.following()
 		case <-ended:
-			if ended = nil; c.status.Signaled() {
+			if ended = nil; r.status.Signaled() || r.living() != "" && r.witness.inGroup.endsWithin(hearsayWithin/5) {
 				s = r.following()
 			}
-		case <-c.gone:
-			if c.witness.dismiss(); !c.leftoverFailed {
+		case <-r.gone:
+			if r.witness.dismiss(); ended == nil && r.late == 0 && !r.failedAt.IsZero() {
+				return r.following() // A signal to the group may end them before it comes here.
+			} else if r.lateAt.Sub(r.failedAt) > leftBehind {
 				return 0
-			}
-			if r.late == 0 && r.isOver() {
-				r.note(r.following())
 			}
 			return r.late
 		}
 		r.deliver(s, ended != nil)
+		// A shell starts its background processes with INT and QUIT ignored. A command that succeeds has
+		// dealt with the signal, and may want them to finish.
+		if ended == nil && r.interrupt != 0 {
+			if r.status != 0 || r.late != 0 {
+				r.signalEach(syscall.SIGTERM, func(p process) bool { return p.ignored>>(r.interrupt-1)&1 != 0 })
+			}
+			r.interrupt = 0
+		}
 	}
 }
 
 // following returns the signal that has ended another process, if it comes to us as well.
-func (r *relay) following() os.Signal {
+func (r *relay) following() (s syscall.Signal) {
 	select {
-	case s := <-r.signals:
-		return s
+	case sig := <-r.signals:
+		s, _ = sig.(syscall.Signal)
 	case <-time.After(hearsayWithin):
-		return nil
 	}
+	return s
 }
 
-// isOver reports whether the command ended too long ago for a new signal to have been the cause.
-func (r *relay) isOver() bool {
-	select {
-	case <-r.ended:
-		return time.Since(r.endedAt) > hearsayWithin
-	default:
-		return false
-	}
-}
-
-func (r *relay) note(s os.Signal) {
-	if stopsJob(s) {
-		r.late, _ = s.(syscall.Signal)
-	}
-}
-
-// deliver passes on s, unless it is nil, and replaces the witnesses. After the command's end there
-// are none, since we would wait for them.
-func (r *relay) deliver(s os.Signal, running bool) {
-	send := r.fromHoldfastAlone
-	if s != nil {
-		if r.isOver() {
-			r.note(s)
-		}
-		missed := r.outsideGroup()
-		if r.witness.inGroup.saw() {
-			send = func(s syscall.Signal) { r.signalEach(s, missed) }
-			if r.witness.apart.saw() {
-				send = func(syscall.Signal) {}
-			}
-		}
-		r.send(s, send)
-	}
-	r.witness.dismiss()
+// deliver replaces the witnesses, and passes on first unless it is zero. After the command's end
+// there are no new witnesses, since we would wait for them.
+func (r *relay) deliver(first syscall.Signal, running bool) {
+	missed, saw := outsideGroup(), r.witness
+	defer saw.dismiss()
 	if r.witness = (witnesses{}); running {
-		r.witness = newWitnesses()
-	} else if len(r.deaf) > 0 {
-		r.signalEach(syscall.SIGTERM, func(p process) bool {
-			if r.deaf[p.pid] = p.pid != r.process.Pid && !p.dead && (r.deaf[p.pid] || r.deaf[p.parent]); r.deaf[p.pid] {
-				r.late = r.interrupt
-			}
-			return r.deaf[p.pid]
-		})
-		clear(r.deaf)
+		r.witness = r.newWitnesses()
 	}
-	for r.witness.inGroup != nil && len(r.signals) > 0 { // These had no witness, and probably have the same sender.
-		if next := <-r.signals; next != s {
-			r.send(next, send)
+	batch := []syscall.Signal{first} // Whatever has come by now came before the new witnesses.
+	for len(r.signals) > 0 {
+		if s, _ := (<-r.signals).(syscall.Signal); !slices.Contains(batch, s) {
+			batch = append(batch, s)
 		}
 	}
-}
-
-func (r *relay) send(sig os.Signal, send func(syscall.Signal)) {
-	s, _ := sig.(syscall.Signal)
-	if s == syscall.SIGINT || s == syscall.SIGQUIT {
-		for _, p := range r.family() {
-			if p.ignored.has(s) {
-				r.deaf[p.pid], r.interrupt = true, s
+	for _, s := range slices.DeleteFunc(batch, func(s syscall.Signal) bool { return s == 0 }) {
+		if s == syscall.SIGINT || s == syscall.SIGQUIT {
+			r.interrupt = s
+		}
+		toGroup := saw.inGroup.saw()
+		select {
+		case <-r.ended:
+			if !toGroup && r.late == 0 {
+				r.late, r.lateAt = s, time.Now()
 			}
+		default:
+		}
+		switch {
+		case toGroup:
+			if !saw.apart.saw() {
+				r.signalEach(s, missed)
+			}
+		case s == syscall.SIGTERM, s == r.interrupt, s == syscall.SIGHUP && r.hangsUp:
+			r.signalAll(s) // A shell dies of TERM, and leaves its children at work.
+		default:
+			_ = r.process.Signal(s)
 		}
 	}
-	send(s)
 }
 
 // outsideGroup matches the processes that a signal to our group has just missed. What the members
-// of the group start from now on may be their clean-up, and is spared.
-func (r *relay) outsideGroup() func(process) bool {
+// of the group start from now on may be their clean-up, so it has to be quick, and reads no files.
+func outsideGroup() func(process) bool {
 	reached := map[int]bool{}
-	for _, p := range r.family() {
-		reached[p.pid] = !p.apart()
+	entries, _ := os.ReadDir("/proc") // Without it only the command itself is known.
+	for _, e := range slices.Backward(entries) {
+		if pid, err := strconv.Atoi(e.Name()); err == nil {
+			reached[pid] = !process{pid: pid}.apart()
+		}
 	}
+	delete(reached, os.Getpid()) // An orphan becomes our child, whoever has started it.
 	return func(p process) bool {
 		if _, known := reached[p.pid]; !known {
 			reached[p.pid] = reached[p.parent] || !p.apart()
@@ -141,16 +127,8 @@ func (r *relay) outsideGroup() func(process) bool {
 	}
 }
 
-// fromHoldfastAlone passes on what nobody else has received. A request to end goes to all that the
-// command has started, because a shell dies of TERM and leaves its children at work.
-func (r *relay) fromHoldfastAlone(s syscall.Signal) {
-	// After a lost connection the system tells the first process of a session, and all others
-	// once that has ended.
+// leadsSession reports whether we are the first process of our session.
+func leadsSession() bool {
 	leader, _ := unix.Getsid(0)
-	switch {
-	case s == syscall.SIGTERM, s == syscall.SIGINT, s == syscall.SIGQUIT, s == syscall.SIGHUP && leader == os.Getpid():
-		r.signalAll(s)
-	default:
-		_ = r.process.Signal(s)
-	}
+	return leader == os.Getpid()
 }

@@ -55,8 +55,8 @@ is renewed, RFC 3339).
 
 The lock is held until the command and all that it has started have ended, daemons
 too. TERM, INT and QUIT reach all of them, in whatever process group; those that
-ignore INT or QUIT get TERM once the command has ended. HUP, USR1 and USR2 go to the
-command, or to all of them if they were sent to the process group.
+ignore INT or QUIT get TERM, unless the command answers with exit code 0. HUP, USR1 and
+USR2 go to the command, or to all of them if they were sent to the process group.
 
 When the lease cannot be renewed, or is found lost, all of them get TERM a quarter
 of the TTL (at most 5s) ahead of the lease's end, and KILL before the end. Elsewhere

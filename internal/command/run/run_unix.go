@@ -143,7 +143,8 @@ func (o options) supervise(l lease, cmd *command, signals <-chan os.Signal, left
 	s := supervisor{lease: l, verb: o.verb(), margin: min(o.ttl/4, maxMargin), cmd: cmd, limit: o.timeout, leftover: leftover}
 	defer func() { _ = cmd.process.Release() }() // Its descriptor would stay open until a garbage collection.
 	passed := make(chan syscall.Signal)
-	go func() { passed <- cmd.pass(signals) }()
+	r := relay{command: cmd, signals: signals, hangsUp: o.tty != nil && leadsSession()}
+	go func() { passed <- r.run() }()
 	s.run()
 	cutBy := <-passed
 	if s.told || s.overtime != nil {

@@ -91,7 +91,7 @@ func (s *supervisor) timeOut(commandEnded bool) time.Duration {
 func (c *command) living() string {
 	var names []string
 	for _, p := range c.family() {
-		if !p.dead {
+		if _, witness := c.witnessIDs.Load(p.pid); !p.dead && !witness {
 			names = append(names, fmt.Sprintf("%s (%d)", cli.Plain(p.name), p.pid))
 		}
 	}

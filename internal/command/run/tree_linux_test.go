@@ -85,6 +85,14 @@ func childrenOf(t *testing.T, pid int) (children []int) {
 	return children
 }
 
+// awaitNewWitnesses returns once holdfast has noticed a signal.
+func awaitNewWitnesses(t *testing.T, p *clitest.Process, before []int) {
+	t.Helper()
+	require.Eventually(t, func() bool {
+		return len(slices.DeleteFunc(childrenOf(t, p.Process.Pid), func(pid int) bool { return slices.Contains(before, pid) })) == 2
+	}, soon, tick)
+}
+
 func zombies(pids []int) (n int) {
 	for _, pid := range pids {
 		if stat, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat"); strings.Contains(string(stat), ") Z ") {
@@ -98,28 +106,25 @@ func zombies(pids []int) (n int) {
 func TestASignalToEveryProcessAsFromSystemdIsNotRepeated(t *testing.T) {
 	t.Parallel()
 	l := clitest.Listen(t)
-	const counter = `exec setsid perl -e 'open(F, ">&=9"); $SIG{TERM} = sub { $n++ }; $SIG{USR1} = sub { syswrite(F, "$n\n"); exit 0 }; syswrite(F, "$$\n"); sleep 1 while 1'`
+	const counter = `exec setsid perl -e 'open(F, ">&=9"); $SIG{TERM} = sub { $n++ }; $SIG{USR1} = sub { exit $n }; syswrite(F, "up\n"); sleep 1 while 1'`
 	p := begin(t, "run", redistest.Unique(t), l.Shell(counter))
-	command, err := strconv.Atoi(l.Next())
-	require.NoError(t, err)
+	require.Equal(t, "up", l.Next())
 	before := childrenOf(t, p.Process.Pid)
 	require.Len(t, before, 3, "the command and two witnesses")
 	p.Signal(syscall.SIGSTOP) // It then sees all of this at once, however busy the machine is.
 	var stopped syscall.WaitStatus
-	_, err = syscall.Wait4(p.Process.Pid, &stopped, syscall.WUNTRACED, nil)
+	_, err := syscall.Wait4(p.Process.Pid, &stopped, syscall.WUNTRACED, nil)
 	require.NoError(t, err)
 	for _, pid := range append(before, p.Process.Pid) {
 		require.NoError(t, syscall.Kill(pid, syscall.SIGTERM))
 	}
 	require.Eventually(t, func() bool { return zombies(before) == 2 }, soon, tick)
 	p.Signal(syscall.SIGCONT)
-	require.Eventually(t, func() bool {
-		now := childrenOf(t, p.Process.Pid)
-		return len(slices.DeleteFunc(now, func(pid int) bool { return slices.Contains(before, pid) })) == 2
-	}, soon, tick, "holdfast replaces its witnesses once it has dealt with the signal")
-	require.NoError(t, syscall.Kill(command, syscall.SIGUSR1))
-	assert.Equal(t, "1", l.Next())
-	assert.Zero(t, p.End())
+	awaitNewWitnesses(t, p, before)
+	// USR1 is passed on after TERM has been dealt with, unless it comes so soon that it shares TERM's witnesses.
+	p.Signal(syscall.SIGUSR1)
+	defer time.AfterFunc(5*time.Second, func() { _ = p.Process.Signal(syscall.SIGUSR1) }).Stop()
+	assert.Equal(t, 1, p.End(), "how often the command has received TERM")
 }
 
 func TestTimeoutKillsWhatIgnoresTerm(t *testing.T) {
@@ -201,14 +206,52 @@ func TestASignalThatEndsWorkInTheBackgroundInterruptsTheRun(t *testing.T) {
 
 func TestACleanUpDoesNotGetTheSignalThatStartedIt(t *testing.T) {
 	t.Parallel()
-	for cleanUp, target := range map[string]int{"sleep 0.3": 1, "sleep 0.03; timeout 5 sleep 0.3": -1} {
+	for _, target := range []int{1, -1} {
 		l := clitest.Listen(t)
-		p := begin(t, "run", redistest.Unique(t), l.Shell(`mkfifo '`+l.Dir()+`/never'; trap '`+cleanUp+`; echo $? >&9; exit' TERM; echo up >&9; read x <'`+l.Dir()+`/never'`))
+		p := clitest.Prepare(t, clitest.On(redistest.Shared(t), redistest.Unique(t), l.Shell(
+			`trap 'read go; timeout 5 sleep 0.3; echo $? >&9; exit' TERM; echo up >&9; while :; do sleep 0.01; done`))...)
+		p.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+		input, err := p.StdinPipe()
+		require.NoError(t, err)
+		p.Start()
 		require.Equal(t, "up", l.Next())
+		before := childrenOf(t, p.Process.Pid)
 		require.NoError(t, syscall.Kill(target*p.Process.Pid, syscall.SIGTERM))
-		assert.Equal(t, "0", l.Next(), cleanUp)
+		awaitNewWitnesses(t, p, before)
+		require.NoError(t, input.Close())
+		assert.Equal(t, "0", l.Next(), target)
 		p.End()
 	}
+}
+
+func TestASignalMissesNoProcessThatIsJustStarting(t *testing.T) {
+	t.Parallel()
+	for range 5 {
+		l := clitest.Listen(t)
+		p := begin(t, "run", redistest.Unique(t), l.Shell(`trap 'exit 0' TERM; echo up >&9; for i in $(seq 500); do sleep 1000 & done; wait`))
+		require.Equal(t, "up", l.Next())
+		p.Signal(syscall.SIGTERM)
+		l.Over()
+		assert.Zero(t, p.End(), "the command has dealt with the signal")
+	}
+}
+
+func TestAnInterruptEndsADaemonThatHasOutlivedTheCommand(t *testing.T) {
+	f := newFleet(t)
+	p := f.shell("setsid sleep 1000 &", "--now")
+	require.Eventually(t, func() bool { return strings.Contains(f.status().Last().Error, "left behind") }, soon, tick)
+	p.Signal(syscall.SIGINT)
+	assert.Equal(t, 130, p.End())
+}
+
+// Under systemd holdfast leads a session, and HUP means "reload".
+func TestAHangUpWithoutATerminalGoesToTheCommandAlone(t *testing.T) {
+	f := newFleet(t)
+	p := f.shell(`trap 'echo reload' HUP; sleep 1000 & echo up; wait; kill $!; wait $!; echo $?`, "--now")
+	require.Equal(t, "up", p.next())
+	p.Signal(syscall.SIGHUP)
+	assert.Equal(t, []string{"reload", "143"}, []string{p.next(), p.next()})
+	assert.Zero(t, p.End())
 }
 
 func TestAnInterruptThatTheCommandSurvivesSparesLaterWork(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 // program that is asked twice to end often ends at once.
 type witnesses struct{ inGroup, apart *witness }
 
-func newWitnesses() witnesses { return witnesses{newWitness(false), newWitness(true)} }
+func (c *command) newWitnesses() witnesses { return witnesses{c.newWitness(false), c.newWitness(true)} }
 
 func (w witnesses) dismiss() {
 	w.inGroup.dismiss()
@@ -34,7 +34,7 @@ type witness struct {
 const hearsayWithin = 50 * time.Millisecond
 
 // newWitness returns nil where there is no cat.
-func newWitness(apart bool) *witness {
+func (c *command) newWitness(apart bool) *witness {
 	path, err := exec.LookPath("cat")
 	if err != nil {
 		return nil
@@ -55,6 +55,7 @@ func newWitness(apart bool) *witness {
 		_, _ = alive.Close(), end.Close()
 		return nil
 	}
+	c.witnessIDs.Store(cat.Pid, nil)
 	_ = cat.Release() // It is reaped with the command, and needs no descriptor.
 	w := &witness{alive: alive, ended: make(chan struct{}), wait: hearsayWithin}
 	if apart { // A holdfast around this one goes first, and its signal ends this witness too.
@@ -69,14 +70,13 @@ func newWitness(apart bool) *witness {
 }
 
 // saw reports whether the signal that just came to us went to w too. Then w has ended.
-func (w *witness) saw() bool {
-	if w == nil {
-		return false
-	}
+func (w *witness) saw() bool { return w != nil && w.endsWithin(w.wait) }
+
+func (w *witness) endsWithin(d time.Duration) bool {
 	select {
-	case <-w.ended:
+	case <-w.end():
 		return true
-	case <-time.After(w.wait):
+	case <-time.After(d):
 		return false
 	}
 }
