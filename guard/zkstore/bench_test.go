@@ -11,19 +11,22 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
+	"github.com/holdfast-go/holdfast/internal/testenv/zookeeper"
 )
 
 // BenchmarkFreeLock compares guard.Do with Lock and Unlock of zk.NewLock, on one connection. The two take turns,
 // and the figure is the median of the ratios of neighboring turns. An iteration is one turn of each.
 func BenchmarkFreeLock(b *testing.B) {
 	const target = 1.5
+	server := proc.Use(b, zookeeper.Spec()) // Unlike the shared one, it syncs each write to disk.
 	for _, shape := range []struct {
 		name     string
 		callers  int
 		newNames bool
 	}{{"one name", 1, false}, {"new names", 1, true}, {"10 callers", 10, false}, {"100 callers", 100, false}} {
 		b.Run(shape.name, func(b *testing.B) {
-			conn := connect(b, sharedServer(b))
+			conn := connect(b, server.Addr())
 			locks, recipes := newGuard(b, newStore(b, conn, newRoot(b, conn, open), open)), newRoot(b, conn, open)
 			ours := func(name string) error { return guard.Do(b.Context(), locks.Name(name), nothing) }
 			theirs := func(name string) error {

@@ -26,7 +26,8 @@ var (
 	limited = zk.WithDialer(zkstore.LimitHandshake(net.DialTimeout))
 
 	// shared serves the tests that do not disturb their server. It ends with the process.
-	shared = sync.OnceValues(func() (*proc.Server, error) { return proc.Start(zookeeper.Spec()) })
+	// Without fsync, a busy disk cannot delay the server for longer than a short lease lasts.
+	shared = sync.OnceValues(func() (*proc.Server, error) { return proc.Start(zookeeper.Spec("forceSync=no")) })
 )
 
 func sharedServer(t testing.TB) string {
