@@ -30,7 +30,7 @@ var (
 	}
 	MySQLLayout = Text{
 		"the table holdfast must be as mysqlstore.Migrate creates it",
-		`the table holdfast has another layout; if no program uses it, drop it and run "holdfast schema --apply"`,
+		`the table holdfast has another layout; if no program needs its locks, tokens or job records, drop it and run "holdfast schema --apply"`,
 	}
 	MySQLGrant = Text{
 		"GRANT SELECT, INSERT, UPDATE, DELETE ON holdfast to this user; mysqlstore.Migrate creates the table",

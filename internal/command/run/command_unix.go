@@ -19,15 +19,14 @@ import (
 // command is the process that runs under the lock, with all that it has started.
 type command struct {
 	process *os.Process
-	witness witnesses          // for the relay alone
+	witness witnesses          // Only the relay uses them once the command has started.
 	others  map[int]bool       // children that we had before
 	status  syscall.WaitStatus // of process; for whoever has seen ended
-	endedAt time.Time          // likewise
 	ended   chan struct{}      // closed when process has ended
 	gone    chan struct{}      // closed when nothing is left of the command
 
-	witnessIDs sync.Map  // Their processes are our children, but no part of the command.
-	failedAt   time.Time // when a process last failed that had outlived process; for whoever has seen gone
+	witnessIDs sync.Map  // It has the process ids of the witnesses, which are no part of the command.
+	failedAt   time.Time // It says when a leftover process last failed, and may be read once gone is closed.
 }
 
 // start runs path with args, the first of which is its name. All files that our caller has
@@ -72,7 +71,7 @@ func (c *command) reap() {
 		case err != nil: // there are no children
 			return
 		case pid == c.process.Pid:
-			c.status, c.endedAt, ended = status, time.Now(), true
+			c.status, ended = status, true
 			close(c.ended)
 		default:
 			if _, witness := c.witnessIDs.LoadAndDelete(pid); !witness && ended && status != 0 {

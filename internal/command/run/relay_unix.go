@@ -16,7 +16,7 @@ import (
 type relay struct {
 	*command
 	signals <-chan os.Signal
-	hangsUp bool // The system tells only us when the terminal's connection is lost.
+	hangsUp bool // We lead a session with a terminal, so a HUP may mean that its connection is lost.
 
 	interrupt syscall.Signal // INT or QUIT, until those that ignore it have been sent TERM
 	late      syscall.Signal // the first signal that the command itself has not lived to see
