@@ -251,7 +251,7 @@ func (c *config) measure(bin string, plan []work.Workload, wait func() bool) (*w
 	return r, nil
 }
 
-// about is the head of the page.
+// about describes the run: its command, machine and versions.
 func (c *config) about(begin time.Time, load, versions string) []string {
 	about := []string{
 		fmt.Sprintf("%v, `%s`", time.Since(begin).Round(time.Second),

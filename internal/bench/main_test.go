@@ -67,7 +67,7 @@ func TestEveryContestantRunsEveryWorkloadItIsIn(t *testing.T) {
 	for name, plan := range map[string][]work.Workload{"full": work.Full(), "quick": work.Quick()} {
 		page := report.Page{Results: inShapesOf(plan, results)}
 		for _, line := range page.Bars() {
-			if strings.HasPrefix(line, "SKIP") && !strings.Contains(line, slow) {
+			if strings.HasPrefix(line, "not measured") && !strings.Contains(line, slow) {
 				t.Errorf("a %s run does not measure this: %s", name, line)
 			}
 		}

@@ -25,7 +25,7 @@ const quickBeside = 7
 type redisServer struct {
 	bin     string
 	version string // such as "Redis 8.8.0"
-	current bool   // whether it has the version that targets are judged on
+	current bool   // whether it has the version that goals are judged on
 }
 
 func identify(program proc.Program) (redisServer, error) {

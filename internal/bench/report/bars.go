@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/bench/work"
 )
 
-// bar is what holdfast must show. With over it is about the ratio of two series
+// bar is a goal of holdfast. With over it is about the ratio of two series
 // within one repetition.
 type bar struct {
 	name  string
@@ -20,6 +20,14 @@ type bar struct {
 	most  float64
 	every bool // the highest value of all repetitions counts, not the median
 }
+
+// These are the verdicts on a goal, on the page and on the console.
+const (
+	met         = "met"
+	missed      = "missed"
+	notMeasured = "not measured"
+	notJudged   = "not judged"
+)
 
 // Shapes that bars are about.
 const (
@@ -91,12 +99,9 @@ func (b bar) than(over series) bar {
 	return b
 }
 
-func bars() []bar {
-	var all []bar
-	for _, part := range [][]bar{peerBars(), w1Bars(), w3Bars(), w4Bars(), w5Bars(), w6Bars(), w7Bars(), w8Bars(), w9Bars(), w10Bars()} {
-		all = append(all, part...)
-	}
-	return all
+// otherBars are the goals that the comparison with other libraries does not show.
+func otherBars() []bar {
+	return slices.Concat(w1Bars(), w3Bars(), w4Bars(), w5Bars(), w6Bars(), w7Bars(), w8Bars(), w9Bars(), w10Bars())
 }
 
 // w1Bars count round trips, which are a property of the protocol and do not depend on the machine.
@@ -163,10 +168,10 @@ func w5Bars() []bar {
 	return append(all, neverAbove(million("lost"), 0), neverAbove(million("never acquired"), 0), neverAbove(million("heap B/lease"), 2500))
 }
 
+// w6Bars leave the speed on healthy servers to peerBars.
 func w6Bars() []bar {
 	s := func(shape, metric string) series { return series{"w6", shape, "holdfast-quorum", metric} }
-	pair := s(healthy, "pair p50 µs")
-	all := []bar{atMost("W6 healthy: acquire and release p50, × redsync-5", pair, 1).than(by(pair, "redsync-5"))}
+	var all []bar
 	for _, c := range []string{frozen, killed} {
 		acquire, release := s(c, "acquire p50 µs"), s(c, "release p50 µs")
 		all = append(all,
@@ -223,7 +228,7 @@ func w9Bars() []bar {
 }
 
 func w10Bars() []bar {
-	target := func(shape string, least float64) bar {
+	rate := func(shape string, least float64) bar {
 		ours := series{"w10", shape, "holdfast-mysql", "pairs/s"}
 		return atLeast("W10 pairs/s of "+shape+", × mysql-row", ours, least).than(by(ours, "mysql-row"))
 	}
@@ -231,19 +236,20 @@ func w10Bars() []bar {
 		return atMost("W11 statements for each grant, "+shape, series{"w11", shape, "holdfast-mysql", "statements/acq"}, most)
 	}
 	// The count of one process includes its logins and the creation of the row.
-	return []bar{target(g1, 0.6), target(g64one, 20), statements("1 process of 1 goroutine", 3.1), statements("16 processes of 1 goroutine", 40)}
+	return []bar{rate(g1, 0.6), rate(g64one, 20), statements("1 process of 1 goroutine", 3.1), statements("16 processes of 1 goroutine", 40)}
 }
 
-// Bars returns a line for each bar of the workloads that were run: PASS or FAIL,
-// what it is about, the number and the bar; or SKIP if the number is missing, or
-// NOT JUDGED if it is from another Redis than the current one.
+// ofThisRun returns those of the bars whose workload was run.
+func (p *Page) ofThisRun(bars []bar) []bar {
+	return slices.DeleteFunc(bars, func(b bar) bool { return len(p.shapes(b.value.workload)) == 0 })
+}
+
+// Bars returns a line for the console for each goal of the workloads that were run. A line has the
+// verdict, what the goal is about, the result and the goal. The verdict is "met" or "missed", "not
+// measured" if the result is missing, or "not judged" if it is from another Redis than the current one.
 func (p *Page) Bars() []string {
-	run := p.seen(func(r work.Result) (string, bool) { return r.Workload, true })
 	var lines []string
-	for _, b := range bars() {
-		if !slices.Contains(run, b.value.workload) {
-			continue
-		}
+	for _, b := range p.ofThisRun(slices.Concat(peerBars(), otherBars())) {
 		line := p.line(b, p.measured(b))
 		if p.Beside != nil && len(p.Beside.shapes(b.value.workload)) > 0 {
 			line += fmt.Sprintf(" (%s on %s)", number(p.Beside.measured(b)), p.Beside.Redis)
@@ -266,14 +272,14 @@ func (p *Page) measured(b bar) float64 {
 
 func (p *Page) line(b bar, v float64) string {
 	verdict, limit := p.judge(b, v)
-	return fmt.Sprintf("%s %s: %s vs %s", verdict, b.name, number(v), limit)
+	return fmt.Sprintf("%-12s %s: %s, goal %s", verdict, b.name, number(v), limit)
 }
 
-// judge withholds the verdict of b on a Redis that the targets are not set for.
+// judge withholds the verdict of b on a Redis that the goals are not set for.
 func (p *Page) judge(b bar, v float64) (verdict, limit string) {
 	verdict, limit = b.judge(v)
-	if verdict != "SKIP" && !p.Current && work.OnRedis(b.value.workload) {
-		verdict = "NOT JUDGED"
+	if verdict != notMeasured && !p.Current && work.OnRedis(b.value.workload) {
+		verdict = notJudged
 	}
 	return verdict, limit
 }
@@ -288,13 +294,13 @@ func (b bar) judge(v float64) (verdict, limit string) {
 	if b.least > 0 {
 		passed, limit = rounded >= b.least, fmt.Sprintf("≥ %v", b.least)
 	}
-	verdict = "FAIL"
+	verdict = missed
 	switch {
 	case b.every && math.IsInf(v, 1):
 	case !stats.Known(v):
-		verdict = "SKIP"
+		verdict = notMeasured
 	case passed:
-		verdict = "PASS"
+		verdict = met
 	}
 	return verdict, limit
 }

@@ -11,8 +11,8 @@ import (
 // bestPeer stands for the other lock library with the highest rate in a shape.
 const bestPeer = "the best peer"
 
-// peerBars are the targets for default options that the page shows first. They are the only
-// targets for the speed of W1 and W2.
+// peerBars are the goals for default options that the page shows first. They are the only
+// goals for the speed of W1 and W2.
 func peerBars() []bar {
 	one := func(metric string) series { return series{"w1", g1, "holdfast", metric} }
 	rate := func(name, workload, shape, ours, peer string, least float64) bar {
@@ -54,30 +54,56 @@ func (p *Page) resolve(s series) series {
 	return s
 }
 
-// peerTable has a row for each of peerBars. A row that was not measured says SKIP.
+// peerTable has a row for each of peerBars. A row that was not measured says so.
 func (p *Page) peerTable() string {
 	var text strings.Builder
-	head, rule := "| load | holdfast | peer | result | target | verdict |", "|---|---:|---|---:|---:|---|"
-	if p.Beside != nil {
-		head, rule = head+" result on "+p.Beside.Redis+" |", rule+"---:|"
-	}
-	judged := "on which their targets are judged"
+	judged := "on which their goals are judged"
 	if !p.Current {
-		judged = "which is not known to be the current Redis, so their targets are not judged"
+		judged = "which is not known to be the current Redis, so their goals are not judged"
 	}
-	fmt.Fprintf(&text, "\n## Default options against the peers\n\nThe loads on Redis ran on %s, %s.\n\n%s\n%s\n", p.Redis, judged, head, rule)
+	fmt.Fprintf(&text, "\n## Comparison with other libraries\n\n"+
+		"Holdfast runs with its default options. The loads on Redis ran on %s, %s.\n"+
+		"The result is holdfast's figure divided by the peer's, or the figure itself where there is no peer. The terms are\n"+
+		"[explained below](#how-to-read-this-page).\n\n", p.Redis, judged)
+	text.WriteString(p.goalHead("| load | holdfast | peer |", "|---|---:|---|"))
 	for _, b := range peerBars() {
 		over, peer := p.resolve(b.over), "–"
 		if v := p.median(over); stats.Known(v) {
 			peer = over.contestant + " " + number(v)
 		}
-		v := p.measured(b)
-		verdict, limit := p.judge(b, v)
-		fmt.Fprintf(&text, "| %s | %s | %s | %s | %s | %s |", b.name, number(p.median(b.value)), peer, number(v), limit, verdict)
-		if p.Beside != nil {
-			fmt.Fprintf(&text, " %s |", number(p.Beside.measured(b)))
-		}
-		text.WriteString("\n")
+		fmt.Fprintf(&text, "| %s | %s | %s |%s", b.name, number(p.median(b.value)), peer, p.goalCells(b))
 	}
 	return text.String()
+}
+
+// otherTable has a row for each of otherBars whose workload was run. It is empty if there is none.
+func (p *Page) otherTable() string {
+	var text strings.Builder
+	for _, b := range p.ofThisRun(otherBars()) {
+		if text.Len() == 0 {
+			text.WriteString("\n## Other goals\n\n" + p.goalHead("| workload and figure |", "|---|"))
+		}
+		fmt.Fprintf(&text, "| %s |%s", b.name, p.goalCells(b))
+	}
+	return text.String()
+}
+
+// goalHead completes the first two lines of a table with the columns of goalCells.
+func (p *Page) goalHead(head, rule string) string {
+	head, rule = head+" result | goal | verdict |", rule+"---:|---:|---|"
+	if p.Beside != nil {
+		head, rule = head+" result on "+p.Beside.Redis+" |", rule+"---:|"
+	}
+	return head + "\n" + rule + "\n"
+}
+
+// goalCells returns the end of the row of b: result, goal, verdict, and the result on the second server if there is one.
+func (p *Page) goalCells(b bar) string {
+	v := p.measured(b)
+	verdict, limit := p.judge(b, v)
+	cells := fmt.Sprintf(" %s | %s | %s |", number(v), limit, verdict)
+	if p.Beside != nil {
+		cells += " " + number(p.Beside.measured(b)) + " |"
+	}
+	return cells + "\n"
 }

@@ -22,9 +22,9 @@ func TestTheFirstTableComparesWithTheFastestOtherLibrary(t *testing.T) {
 	}
 	top, _, _ := strings.Cut(page.Markdown("x.svg"), "x.svg")
 	for _, row := range []string{
-		"| 220 | redislock 200 | 1.10 | ≥ 0.9 | PASS |",
-		"| 220 | redsync-rueidis 200 | 1.10 | ≥ 1.4 | FAIL |",
-		"| 220 | – | – | ≥ 1.2 | SKIP |",
+		"| 220 | redislock 200 | 1.10 | ≥ 0.9 | met |",
+		"| 220 | redsync-rueidis 200 | 1.10 | ≥ 1.4 | missed |",
+		"| 220 | – | – | ≥ 1.2 | not measured |",
 	} {
 		if !strings.Contains(top, row) {
 			t.Errorf("no row %q in\n%s", row, top)
@@ -32,10 +32,10 @@ func TestTheFirstTableComparesWithTheFastestOtherLibrary(t *testing.T) {
 	}
 }
 
-// load is what a target is about. A target without a peer is absolute.
+// load is what a goal is about. A goal without a peer is absolute.
 type load struct{ workload, shape, metric, peer string }
 
-// results makes up a run in which the target judges v.
+// results makes up a run in which the goal judges v.
 func (l load) results(v float64) []work.Result {
 	result := func(contestant string, v float64) work.Result {
 		return work.Result{Workload: l.workload, Shape: l.shape, Contestant: contestant, Metrics: work.Metrics{l.metric: v}}
@@ -48,10 +48,10 @@ func (l load) results(v float64) []work.Result {
 
 // verdicts returns the lines of the bars that have a number.
 func verdicts(page *report.Page) []string {
-	return slices.DeleteFunc(page.Bars(), func(line string) bool { return strings.HasPrefix(line, "SKIP") })
+	return slices.DeleteFunc(page.Bars(), func(line string) bool { return strings.HasPrefix(line, "not measured") })
 }
 
-func TestALoadHasOneTargetThatEndsAtItsBound(t *testing.T) {
+func TestALoadHasOneGoalThatEndsAtItsBound(t *testing.T) {
 	names := func(n string) load { return load{"w2", n + " goroutines", "pairs/s", "redsync-rueidis"} }
 	for _, tc := range []struct {
 		load        load
@@ -67,7 +67,7 @@ func TestALoadHasOneTargetThatEndsAtItsBound(t *testing.T) {
 		{names("256"), 1.2, 1.19},
 		{load{"w5", "10000 leases", "heap+stack B/lease", ""}, 1200, 1201},
 	} {
-		for want, v := range map[string]float64{"PASS": tc.met, "FAIL": tc.missed} {
+		for want, v := range map[string]float64{"met": tc.met, "missed": tc.missed} {
 			got := verdicts(&report.Page{Current: true, Results: tc.load.results(v)})
 			if len(got) != 1 || !strings.HasPrefix(got[0], want) {
 				t.Errorf("%v at %v: got %q, want one %s", tc.load, v, got, want)
@@ -76,19 +76,19 @@ func TestALoadHasOneTargetThatEndsAtItsBound(t *testing.T) {
 	}
 }
 
-func TestOnlyTargetsWithoutRedisAreJudgedOnAnotherRedis(t *testing.T) {
+func TestOnlyGoalsWithoutRedisAreJudgedOnAnotherRedis(t *testing.T) {
 	page := &report.Page{Redis: "Redis 7.0.15", Results: load{"w2", "4 goroutines", "pairs/s", "redislock"}.results(2)}
 	for _, c := range []string{"holdfast-mysql", "mysql-row"} {
 		page.Results = append(page.Results, work.Result{Workload: "w10", Shape: "1 goroutine", Contestant: c, Metrics: work.Metrics{"pairs/s": 1}})
 	}
 	want := []string{
-		"NOT JUDGED 4 names, pairs/s, × the best peer: 2.00 vs ≥ 0.9",
-		"PASS W10 pairs/s of 1 goroutine, × mysql-row: 1.00 vs ≥ 0.6",
+		"not judged   4 names, pairs/s, × the best peer: 2.00, goal ≥ 0.9",
+		"met          W10 pairs/s of 1 goroutine, × mysql-row: 1.00, goal ≥ 0.6",
 	}
 	if got := verdicts(page); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if text, row := page.Markdown("x.svg"), "| 2.00 | ≥ 0.9 | NOT JUDGED |"; !strings.Contains(text, row) {
+	if text, row := page.Markdown("x.svg"), "| 2.00 | ≥ 0.9 | not judged |"; !strings.Contains(text, row) {
 		t.Errorf("no row %q in\n%s", row, text)
 	}
 }
@@ -102,13 +102,37 @@ func TestASecondServerIsShownAndDoesNotChangeTheVerdict(t *testing.T) {
 	text := page.Markdown("x.svg")
 	for _, want := range []string{
 		"| verdict | result on Redis 7.0.15 |",
-		"| 0.80 | ≥ 0.9 | FAIL | 2.00 |",
-		"FAIL 4 names, pairs/s, × the best peer: 0.80 vs ≥ 0.9 (2.00 on Redis 7.0.15)",
+		"| 0.80 | ≥ 0.9 | missed | 2.00 |",
 		"4 goroutines, on Redis 8.8.0:",
 		"4 goroutines, on Redis 7.0.15:",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)
 		}
+	}
+	want := []string{"missed       4 names, pairs/s, × the best peer: 0.80, goal ≥ 0.9 (2.00 on Redis 7.0.15)"}
+	if got := verdicts(&page); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestThePageLeadsWithTheComparisonAndShowsEachGoalOnce(t *testing.T) {
+	page := report.Page{Current: true, Results: slices.Concat(
+		load{"w1", "1 goroutine", "allocs/pair", ""}.results(17),
+		load{"w1", "1 goroutine", "round trips", ""}.results(3),
+	)}
+	text := page.Markdown("x.svg")
+	if _, first, _ := strings.Cut(text, "\n## "); !strings.HasPrefix(first, "Comparison with other libraries\n") {
+		t.Errorf("the comparison is not the first section of\n%s", text)
+	}
+	top, rest, _ := strings.Cut(text, "\n## Other goals\n")
+	if row := "| Allocations per lock | 17.0 | – | 17.0 | ≤ 16 | missed |"; !strings.Contains(top, row) {
+		t.Errorf("no row %q in\n%s", row, top)
+	}
+	if row := "| W1 round trips, holdfast | 3.00 | ≤ 2 | missed |"; !strings.Contains(rest, row) {
+		t.Errorf("no row %q in\n%s", row, rest)
+	}
+	if strings.Contains(rest, "Allocations per lock") {
+		t.Errorf("a row of the comparison is repeated in\n%s", rest)
 	}
 }

@@ -17,7 +17,7 @@ type panel struct {
 	series series // without the contestant
 	base   string // values are multiples of this one's; absolute if empty
 	log    bool
-	goal   float64 // a line where the bar of the issue is
+	goal   float64 // where the dashed line is; 0 for none
 }
 
 var panels = []panel{

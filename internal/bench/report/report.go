@@ -18,7 +18,7 @@ type Page struct {
 	Results []work.Result
 
 	Redis   string // the server of Results, such as "Redis 8.8.0"
-	Current bool   // whether that is the current Redis; targets on any other are not judged
+	Current bool   // whether that is the current Redis; goals on any other are not judged
 	Beside  *Page  // the results on a second server, which are only shown; may be nil
 }
 
@@ -64,15 +64,15 @@ func ratios(a, b map[int]float64) []float64 {
 // Markdown is the page; plot names the picture beside it.
 func (p *Page) Markdown(plot string) string {
 	var b strings.Builder
-	b.WriteString("# Benchmark\n\n")
+	b.WriteString(introduction)
+	b.WriteString(p.peerTable())
+	fmt.Fprintf(&b, "\n![Holdfast and others side by side](%s)\n\n%s", plot, plotCaption)
+	b.WriteString(legend)
+	b.WriteString("\n## This run\n\n")
 	for _, line := range p.About {
 		b.WriteString("- " + line + "\n")
 	}
-	b.WriteString(p.peerTable())
-	fmt.Fprintf(&b, "\nMedians over the repetitions; × is the median of the ratios within one repetition. Numbers of different runs\n"+
-		"do not compare, ratios do.\n\n![Holdfast and others side by side](%s)\n\n"+
-		"A dashed line is what holdfast has to reach.\n", plot)
-	b.WriteString("\n## Bars\n\n```text\n" + strings.Join(p.Bars(), "\n") + "\n```\n")
+	b.WriteString(p.otherTable())
 	for _, t := range tables {
 		b.WriteString(p.table(t))
 	}

@@ -22,7 +22,7 @@ const ms = time.Millisecond
 // ours are those that hold the lock for long, or take turns, in W3.
 var ours = []string{"floor", "holdfast", "holdfast-fair"}
 
-// judgedNames are the shapes of W2 that have a target.
+// judgedNames are the shapes of W2 that have a goal.
 var judgedNames = []Shape{{Goroutines: 4}, {Goroutines: 8}, {Goroutines: 16}, {Goroutines: 64}, {Goroutines: 256}}
 
 var elsewhere = []Shape{{Goroutines: 1}, {Goroutines: 64}, {Goroutines: 64, One: true}}
@@ -58,7 +58,7 @@ var (
 )
 
 // The ratios of W1 and W2 vary by about 0.1 on two cores, so even a quick run takes the median of 21
-// repetitions. One goroutine is the load of W1, and has no target in W2.
+// repetitions. One goroutine is the load of W1, and has no goal in W2.
 func oneCaller() Workload { return Workload{"w1", W1, Load{Reps: 21, Dur: 100 * ms}} }
 
 func manyNames() Workload {
@@ -94,7 +94,7 @@ func Full() []Workload {
 // QuickTTL keeps renewals and restart grace within the time of Quick.
 const QuickTTL = 3 * time.Second
 
-// Quick takes about nine minutes on one server and has every shape that a bar is about.
+// Quick takes about nine minutes on one server and has every shape that a goal is about.
 func Quick() []Workload {
 	return []Workload{
 		oneCaller(),
