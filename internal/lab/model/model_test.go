@@ -63,6 +63,27 @@ func TestTableHasEveryCaseOnceWithItsExpectedVerdict(t *testing.T) {
 	assert.Len(t, table, len(seen), "rows of cases that are gone")
 }
 
+func TestPageIsAsWrittenAndExplainsEveryModelAndRule(t *testing.T) {
+	const page = "../../../docs/results/models.md"
+	table, err := model.ReadTable(page)
+	require.NoError(t, err)
+	file := filepath.Join(t.TempDir(), "models.md")
+	require.NoError(t, model.WriteTable(file, table))
+	written, err := os.ReadFile(file)
+	require.NoError(t, err)
+	committed, err := os.ReadFile(page)
+	require.NoError(t, err)
+	assert.Equal(t, string(written), strings.ReplaceAll(string(committed), "\r\n", "\n"))
+
+	legend, _, _ := strings.Cut(string(written), "\n| model |")
+	for _, c := range model.Cases() {
+		assert.Contains(t, legend, "- **"+c.Model+"** ")
+		if c.Breaks != "" {
+			assert.Contains(t, legend, "- **"+c.Breaks+"** ")
+		}
+	}
+}
+
 func TestEveryModelHoldsAndIsBrokenWhenARuleIsLeftOut(t *testing.T) {
 	holds, breaks := map[string]int{}, map[string]int{}
 	for _, c := range model.Cases() {
