@@ -54,7 +54,7 @@ func (t *Total) Failures() (list []string) {
 	}
 	for _, r := range rows(t.Scenes) {
 		if 5*r.short > r.runs {
-			list = append(list, fmt.Sprintf("%s: came about in %d of %d plays only", r.name, r.runs-r.short, r.runs))
+			list = append(list, fmt.Sprintf("%s: occurred in only %d of %d runs", r.name, r.runs-r.short, r.runs))
 		}
 	}
 	final, late := 0, 0
@@ -79,7 +79,7 @@ func (t *Total) Failures() (list []string) {
 	}
 	for _, p := range t.Paths {
 		if p.Grants == 0 || p.Contenders == 1 && p.Share() < fastShare {
-			list = append(list, fmt.Sprintf("quorum of 5: only %.2f %% of the grants to one contender took one round trip", 100*p.Share()))
+			list = append(list, fmt.Sprintf("Redlock on 5 servers: only %.2f %% of the grants to one contender took one round trip", 100*p.Share()))
 		}
 	}
 	return list
@@ -154,18 +154,23 @@ func (t *Total) Page(what string) string {
 	var b strings.Builder
 	add := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	s := t.Sum()
-	add("# Faults\n")
-	add("%s. Seed %d, %v: %d histories, %d acquisitions checked, %d of them on a kept lease, %d faults, %d porcupine histories, %d stale writes refused.",
-		what, t.Share.Seed, t.Took.Round(time.Second), s.Histories, s.Ops, s.Kept, s.Faults, s.Models, s.Stale)
-	add("Clients are processes and servers are real; a history lasts for some seconds. What is not claimed is counted and does not fail.\n")
-	add("| setting | histories | acquisitions | faults | one holder | tokens rise | porcupine: lock | fenced register | no lost update | all acquire afterwards | of them late | slowest |")
+	kept := ""
+	if s.Kept > 0 {
+		kept = fmt.Sprintf(" (%d of them on a kept lease)", s.Kept)
+	}
+	add("%s", introduction)
+	add("This run: %s. Seed %d, %v.", what, t.Share.Seed, t.Took.Round(time.Second))
+	add("It had %d histories, %d checked acquisitions%s, %d faults, %d linearizability checks and %d refused stale writes.\n",
+		s.Histories, s.Ops, kept, s.Faults, s.Models, s.Stale)
+	add("%s", settingsLegend)
+	add("| setting | histories | acquisitions | faults | one holder | tokens rise | linearizable lock | linearizable register | no lost update | all acquire afterwards | of them late | slowest |")
 	add("|---|---|---|---|---|---|---|---|---|---|---|---|")
 	for _, r := range rows(t.Runs) {
 		add("| %s | %d | %d | %d | %s | %s | %s | %s | %s | %s | %d of %d | %d ms |", r.name, r.runs, r.ops, r.faults, r.verdict(Exclusion),
 			r.verdict(Order), r.verdict(Lock), r.verdict(Register), r.verdict(Updates), r.verdict(Liveness), r.late, r.final, r.worst.Milliseconds())
 	}
 	t.extras(add)
-	add("\n| fault | times |\n|---|---|")
+	add("\n## Injected faults\n\n| fault | times |\n|---|---|")
 	for _, kind := range t.Share.Kinds() {
 		add("| %s | %d |", kind, s.Kinds[kind])
 	}
@@ -174,7 +179,8 @@ func (t *Total) Page(what string) string {
 
 func (t *Total) extras(add func(string, ...any)) {
 	if len(t.Scenes) > 0 {
-		add("\n| quorum of 3, one thing at the worst moment | plays | came about | one holder | tokens rise |\n|---|---|---|---|---|")
+		add("%s", scenesLegend)
+		add("| fault | runs | occurred | one holder | tokens rise |\n|---|---|---|---|---|")
 		for _, r := range rows(t.Scenes) {
 			add("| %s | %d | %d | %s | %s |", strings.TrimPrefix(r.name, "quorum-3, "), r.runs, r.runs-r.short, r.verdict(Exclusion), r.verdict(Order))
 		}
@@ -184,10 +190,11 @@ func (t *Total) extras(add func(string, ...any)) {
 				two++
 			}
 		}
-		add("| %s: not claimed | %d | | two in %d | |", BareMajority.Name, len(t.Limits), two)
+		add("| %s: not claimed | %d | | two holders in %d | |", BareMajority.Name, len(t.Limits), two)
 	}
 	if len(t.Control) > 0 {
-		add("\n| broken on purpose | found within | by |\n|---|---|---|")
+		add("%s", controlLegend)
+		add("| broken on purpose | histories until found | found by the check |\n|---|---|---|")
 		for _, c := range t.Control {
 			how, _, _ := strings.Cut(c.How, ":")
 			if how == "" {
@@ -196,7 +203,10 @@ func (t *Total) extras(add func(string, ...any)) {
 			add("| %s | %d | %s |", c.Variant, c.Seeds, how)
 		}
 	}
+	if len(t.Paths) > 0 {
+		add("\n## Round trips of Redlock without faults")
+	}
 	for _, p := range t.Paths {
-		add("\nQuorum of 5, %d contending: %d grants, %.2f %% of them in one round trip.", p.Contenders, p.Grants, 100*p.Share())
+		add("\nRedlock on 5 servers, %d contending: %d grants, %.2f %% of them in one round trip.", p.Contenders, p.Grants, 100*p.Share())
 	}
 }

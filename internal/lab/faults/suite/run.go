@@ -18,7 +18,7 @@ type Run struct {
 	Ops    int // acquisitions
 	Kept   int // of them, on a lease that the client had kept
 	Stale  int // writes that the storage refused
-	Models int // porcupine histories
+	Models int // linearizability checks
 
 	Wrong map[Property][]string
 	Final int           // acquisitions after the faults
@@ -38,8 +38,8 @@ const slow = 5
 const (
 	Exclusion Property = "one holder at a time"
 	Order     Property = "tokens rise"
-	Lock      Property = "porcupine: lock with tokens"
-	Register  Property = "porcupine: fenced register"
+	Lock      Property = "linearizable lock"
+	Register  Property = "linearizable register"
 	Updates   Property = "no lost update"
 	Liveness  Property = "all acquire afterwards"
 	Clean     Property = "no key is left"

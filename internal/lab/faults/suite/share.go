@@ -169,7 +169,7 @@ func (s Share) paths(total *Total) (list []Path) {
 				t.Fatal("no answer")
 			}
 			list = append(list, Path{contenders, e.Token, e.Value})
-			s.Say("quorum of 5, %d contenders: %d grants, %d not in one round trip", contenders, e.Token, e.Value)
+			s.Say("Redlock on 5 servers, %d contenders: %d grants, %d not in one round trip", contenders, e.Token, e.Value)
 		})
 		if err != nil {
 			total.Trouble = append(total.Trouble, err.Error())

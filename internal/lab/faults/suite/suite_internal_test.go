@@ -78,3 +78,17 @@ func TestWhatMakesARunFail(t *testing.T) {
 	assert.Empty(t, total.Failures(), "what is not claimed does not fail")
 	assert.Contains(t, total.Page("x"), "not claimed (1)", "and is told")
 }
+
+func TestPageUsesTheWordsOfTheManual(t *testing.T) {
+	total := passing()
+	total.Scenes = []*Run{{Setting: world.Three}}
+	total.Control[0].How = string(Register) + ": stock: Illegal"
+	page := total.Page("x")
+	for _, want := range []string{"- **holds**:", "- **not claimed**:", "| occurred |", "| x | 1 | linearizable register |", "Redlock on 5 servers"} {
+		assert.Contains(t, page, want)
+	}
+	assert.NotRegexp(t, "(?i)porcupine|came about|quorum of", page)
+	assert.NotContains(t, page, "kept lease")
+	total.Runs[0].Kept = 7
+	assert.Contains(t, total.Page("x"), "(7 of them on a kept lease)")
+}
