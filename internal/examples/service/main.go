@@ -8,16 +8,21 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"sync"
 	"syscall"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/redis/go-redis/v9"
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/exporters/prometheus"
+	"go.opentelemetry.io/otel/sdk/metric"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
+	"github.com/holdfast-go/holdfast/otelx"
 )
 
 func main() {
@@ -33,26 +38,32 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	locks, err := guard.New(store)
+	mux := http.NewServeMux()
+	exporter, err := prometheus.New()
 	if err != nil {
 		return err
 	}
-	mux := http.NewServeMux()
+	otel.SetMeterProvider(metric.NewMeterProvider(metric.WithReader(exporter)))
+	mux.Handle("GET /metrics", promhttp.Handler())
+	locks, err := guard.New(store, guard.Observe(otelx.New(), guard.Log(nil)))
+	if err != nil {
+		return err
+	}
 	mux.Handle("POST /orders/{id}/pay", httpguard.New(locks.Class("order"), httpguard.Int("id"))(http.HandlerFunc(pay)))
-	server := &http.Server{Addr: os.Getenv("HTTP_ADDR"), Handler: mux, ReadHeaderTimeout: 5 * time.Second}
+	return serve(locks, &http.Server{Addr: os.Getenv("HTTP_ADDR"), Handler: mux, ReadHeaderTimeout: 5 * time.Second})
+}
 
-	// The work does not get the signal's context, which would cancel it at once.
-	ctx := context.Background()
+func serve(locks *guard.Guard, server *http.Server) error {
+	ctx := context.Background() // The work must not get the signal's context, which would cancel it at once.
 	stopping, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
-	defer stop()
-	var parts sync.WaitGroup
-	failures := make(chan error, 3)
+	var parts errgroup.Group // golang.org/x/sync/errgroup
 	start := func(part func() error) {
-		parts.Go(func() {
+		parts.Go(func() error {
 			defer stop() // A part that ends by itself stops the others.
 			if err := part(); !errors.Is(err, guard.ErrClosed) && !errors.Is(err, http.ErrServerClosed) {
-				failures <- err
+				return err
 			}
+			return nil
 		})
 	}
 	start(server.ListenAndServe)
@@ -62,8 +73,7 @@ func run() error {
 	<-stopping.Done()
 	stop() // A second signal ends the process at once.
 
-	// Kubernetes sends SIGKILL after 30 s. Work that is cancelled at 25 s has time to release its
-	// locks, and to send its answers.
+	// Kubernetes sends SIGKILL after 30 s. Work that is cancelled at 25 s has time to release its locks and to answer.
 	drain, cancel := context.WithTimeout(ctx, 25*time.Second)
 	defer cancel()
 	answers, cancel := context.WithTimeout(ctx, 28*time.Second)
@@ -73,7 +83,5 @@ func run() error {
 	if err := errors.Join(locks.Shutdown(drain), <-served); err != nil {
 		return err
 	}
-	parts.Wait()
-	close(failures)
-	return <-failures
+	return parts.Wait()
 }

@@ -2,11 +2,14 @@ package main
 
 import (
 	"bufio"
+	"io"
 	"net"
 	"net/http"
 	"os"
+	"regexp"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -27,30 +30,56 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestSIGTERMLetsARequestAndARunFinishAndEndsTheTerm(t *testing.T) {
-	server := redistest.Start(t)
+// start runs the service, and returns its address and a function that waits for a line of its output.
+func start(t *testing.T, server *redistest.Server) (service *proc.Child, addr string, await func(line string)) {
+	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	require.NoError(t, listener.Close())
-	service := proc.UseChild(t, proc.Command{Env: []string{"REDIS_ADDR=" + server.Addr(), "HTTP_ADDR=" + listener.Addr().String()}, Stderr: t.Output()})
+	service = proc.UseChild(t, proc.Command{Env: []string{"REDIS_ADDR=" + server.Addr(), "HTTP_ADDR=" + listener.Addr().String()}, Stderr: t.Output()})
 	lines, said := bufio.NewScanner(service.Out), map[string]bool{}
-	await := func(line string) {
+	return service, listener.Addr().String(), func(line string) {
 		for !said[line] {
 			require.True(t, lines.Scan(), "the service has ended before %q", line)
 			said[lines.Text()] = true
 		}
 	}
+}
 
+func TestPrometheusGetsEveryMetricOfTheAlertRules(t *testing.T) {
+	_, addr, await := start(t, redistest.Start(t))
+	await("account c ended")
+	rules, err := os.ReadFile("../../../otelx/alerts.yml")
+	require.NoError(t, err)
+	names := regexp.MustCompile(`distributed_lock_\w+_(total|seconds)`).FindAllString(string(rules), -1)
+	require.NotEmpty(t, names)
+	assert.EventuallyWithT(t, func(c *assert.CollectT) {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+"/metrics", nil)
+		require.NoError(c, err)
+		response, err := http.DefaultClient.Do(request)
+		require.NoError(c, err)
+		defer response.Body.Close()
+		page, err := io.ReadAll(response.Body)
+		require.NoError(c, err)
+		for _, name := range append(names, "distributed_lock_acquire_duration_seconds_count") {
+			assert.Contains(c, string(page), "\n"+name+"{")
+		}
+	}, time.Minute, 50*time.Millisecond)
+}
+
+func TestSIGTERMLetsARequestAndARunFinishAndEndsTheTerm(t *testing.T) {
+	server := redistest.Start(t)
+	service, addr, await := start(t, server)
 	await("term began")
 	await("account a began")
-	slow, err := net.Dial("tcp", listener.Addr().String()) // It keeps the server from stopping.
+	slow, err := net.Dial("tcp", addr) // It keeps the server from stopping.
 	require.NoError(t, err)
 	_, err = slow.Write([]byte("POST /orders/1/pay HTTP/1.1\r\nHost: shop\r\nContent-Length: 1\r\n\r\n"))
 	require.NoError(t, err)
 	status := make(chan int, 1)
 	go func() {
 		defer close(status)
-		response, err := http.Post("http://"+listener.Addr().String()+"/orders/42/pay", "", nil)
+		response, err := http.Post("http://"+addr+"/orders/42/pay", "", nil)
 		if assert.NoError(t, err) {
 			defer response.Body.Close()
 			status <- response.StatusCode
