@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cenkalti/backoff/v4"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -159,6 +160,19 @@ func TestWhenTheBackoffStopsTheLastVerdictIsReturned(t *testing.T) {
 		require.ErrorIs(t, guard.Do(t.Context(), g.Name("a"), nothing), guard.ErrHeld)
 		store.acquire = func(context.Context, guard.Request) (guard.Lease, error) { return guard.Lease{}, broken() }
 		require.ErrorIs(t, guard.Do(t.Context(), g.Name("a"), nothing), guard.ErrUnavailable)
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
+func TestALimitOfTheBackoffDoesNotEndAWaitInTheQueue(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		twice := retry.From(func() backoff.BackOff { return backoff.WithMaxRetries(backoff.NewConstantBackOff(time.Second), 1) })
+		g := newGuard(t, store, guard.Backoff(twice), guard.Wait(time.Minute))
+		rival(t, store, "a", time.Hour)
+		start := time.Now()
+		require.ErrorIs(t, guard.Do(t.Context(), g.Name("a"), nothing), guard.ErrHeld)
+		assert.Equal(t, time.Minute, time.Since(start))
 		require.NoError(t, g.Close(t.Context()))
 	})
 }

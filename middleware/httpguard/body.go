@@ -10,7 +10,7 @@ import (
 )
 
 // ReadAhead sets up to which size, in bytes, a request's body is read before the request waits
-// for the lock: 0 or more, default 64 KB. See "Request bodies" in the package comment. 0 leaves
+// for the lock: 0 or more, default 64 KiB. See "Request bodies" in the package comment. 0 leaves
 // all bodies to the handler, which one needs that answers while its client still writes. It
 // panics if limit is negative.
 //

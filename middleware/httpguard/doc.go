@@ -48,7 +48,7 @@
 // # Lost leases
 //
 // A response is sent once the lock was released, so that a client never takes a lost
-// lease for a success: it gets the 500 instead. Of a response of more than 64 KB, and
+// lease for a success: it gets the 500 instead. Of a response of more than 64 KiB, and
 // of one that the handler flushes, only the end is buffered. If its lease is lost it
 // is aborted with [http.ErrAbortHandler], and the client sees it break off: over
 // HTTP/1.0 only if there is a Content-Length, and not at all if a recovery outside
@@ -74,7 +74,7 @@
 //
 // # Request bodies
 //
-// A body of up to 64 KB is read into memory before the request waits for the lock;
+// A body of up to 64 KiB is read into memory before the request waits for the lock;
 // [ReadAhead] changes the limit. The handler reads all others itself, under the
 // lock: larger ones, those of unknown length over HTTP/2, and over HTTP/1.1 those
 // of clients that sent "Expect: 100-continue". For them:
@@ -87,7 +87,8 @@
 //
 // # Waiting
 //
-// A request waits for at most [MaxWait]. The lock is held until the handler
+// A request waits for at most [MaxWait], which is 5 s by default. A guard.Wait can only shorten that.
+// The lock is held until the handler
 // returns, even if it hijacked the connection. So a client that reads a large
 // response slowly keeps others waiting, at most for the server's WriteTimeout.
 package httpguard

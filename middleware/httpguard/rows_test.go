@@ -134,6 +134,11 @@ func TestEveryRequestIsAnsweredByWhatBecameOfItsLock(t *testing.T) {
 			result: guard.ResultTimeout, errorType: "timeout",
 		},
 		{
+			name: "held, and the class would wait longer than the default", policy: []guard.Option{guard.Wait(20 * time.Second)}, before: held(time.Minute),
+			status: 409, code: "contended", retry: [2]int{5, 6}, after: 5 * time.Second,
+			result: guard.ResultTimeout, errorType: "timeout",
+		},
+		{
 			name: "held for longer than nine tenths of the deadline", ctx: timeout(time.Second), before: held(time.Minute),
 			status: 409, code: "contended", retry: [2]int{5, 6}, after: 900 * time.Millisecond,
 			result: guard.ResultTimeout, errorType: "timeout",
