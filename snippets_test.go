@@ -19,7 +19,7 @@ import (
 // snippetImports are the packages that a snippet may use without importing them. A leading "./"
 // stands for this module.
 const snippetImports = `context database/sql errors fmt log log/slog net/http testing testing/synctest time
-	./guard/casstore ./guard/mysqlstore
+	./guard/casstore ./guard/kubestore ./guard/mysqlstore github.com/cenkalti/backoff/v4
 	github.com/redis/go-redis/v9 go.opentelemetry.io/otel go.opentelemetry.io/otel/sdk/trace google.golang.org/grpc
 	./fence ./fence/redisfence ./fence/sqlfence ./guard ./guard/guardtest ./guard/memstore ./guard/pgstore
 	./guard/job ./guard/redisstore ./guard/redlock ./middleware/grpcguard ./middleware/httpguard ./middleware/lockpage ./otelx ./retry`
@@ -43,10 +43,8 @@ func TestGoSnippetsCompile(t *testing.T) {
 				source, err := os.ReadFile(file)
 				require.NoError(t, err, position)
 				assert.Contains(t, strings.ReplaceAll(string(source), "\t", ""), strings.ReplaceAll(code, "\t", ""), position)
-			case kind == "go old":
-				assert.Equal(t, "docs/upgrading.md", page, "only the upgrade guide shows code for an old release")
 			default:
-				assert.Contains(t, []string{"sh", "sql", "text", "json", "yaml", "diff", "mermaid"}, kind, position)
+				assert.Contains(t, []string{"sh", "sql", "text", "json", "yaml", "ini", "diff", "mermaid"}, kind, position)
 			}
 		}
 	}
@@ -87,7 +85,7 @@ func importsOf(file *ast.File) string {
 	}
 	var imports strings.Builder
 	for pkg := range strings.FieldsSeq(snippetImports) {
-		if used[path.Base(strings.Replace(pkg, "go-redis/v9", "redis", 1))] {
+		if used[path.Base(strings.NewReplacer("go-redis/v9", "redis", "/v4", "").Replace(pkg))] {
 			fmt.Fprintf(&imports, "import %q\n", strings.Replace(pkg, "./", "github.com/holdfast-go/holdfast/", 1))
 		}
 	}

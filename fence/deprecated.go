@@ -6,7 +6,7 @@ import (
 )
 
 // UnmarshalJSON reads a string with the text of [Grant.MarshalText]. It also reads the object with
-// Name, Token and Owner that encoding/json made of a Grant in release cf3c786, so that stored
+// Name, Token and Owner that encoding/json made of a Grant in the first release, so that stored
 // grants stay readable. After an error, and for null, g is unchanged.
 func (g *Grant) UnmarshalJSON(data []byte) error {
 	if bytes.HasPrefix(bytes.TrimSpace(data), []byte(`"`)) {

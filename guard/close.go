@@ -15,12 +15,15 @@ import (
 // ends waiting ones, both with [ErrClosed], also inside running work. It waits until that work has
 // ended and released its locks. It cancels nothing, not even a leader's term: to stop a service,
 // use [Guard.Shutdown]. It goes on releasing until the store has been silent for 2 s, or three
-// round trips if that is longer.
+// round trips if that is longer, but 10 s at most. [WatchHolder] ends too, even inside running work.
 //
 // It returns nil once nothing is left. It returns an [ErrUnavailable] that lists the
 // names that the store may still have, each for its TTL at most. If ctx ends first
 // the error matches ctx's cause and lists the names that are still held; their leases
 // are renewed until the work ends. Close may be called again.
+//
+// A request that was never sent leaves nothing to release. But go-redis may still send one whose context
+// has ended while it was dialling, so on Redis and a Redlock Close then waits and lists that name.
 func (g *Guard) Close(ctx context.Context) error {
 	g.mu.Lock()
 	g.refuseLocked(sealed)

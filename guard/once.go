@@ -15,12 +15,12 @@ import (
 //   - (false, nil) if a run began within nine tenths of period, or a living process runs it now,
 //   - (false, error) otherwise. Then the job may not have run anywhere.
 //
-// Prefer package job if each due time matters: it repeats a run whose process died, makes up one
-// that was missed, and follows daylight saving. Prefer OncePer for a cool-down without a calendar,
+// Prefer package job if each due time matters: it repeats a run whose process died, catches up on
+// one that was missed, and follows daylight saving. Prefer OncePer for a cool-down without a calendar,
 // such as one reminder a day for each user, since its record expires by itself.
 //
 // It tries an unreachable store for 30 s, or for [Wait] if that is longer, and waits out a restart
-// grace. If the name is taken and nothing proves a run, as when a replica died at the moment of its
+// grace. If the name is taken and no run is recorded, as when a replica died at the moment of its
 // start, it goes on asking for up to a minute and then returns an [ErrHeld].
 //
 // Every run uses up the period, however it ends: success, an error, a panic, a lost lease, the

@@ -61,7 +61,13 @@ func (c *call) reachedMaxHold(cause error) bool {
 // Cause returns why the work that got ctx may be unfinished, or nil. That is context.Cause if ctx
 // has ended. Otherwise it is the error of a call inside the work that lost its lock, could not reach
 // the store or met a closed Guard, unless a later call for the same name has succeeded. Beyond 1,024
-// such names at a time the cause stays until the work ends, as does the refusal of a fencing token.
+// such names at a time the cause stays until the work ends, as does the refusal of a fencing token,
+// which also interrupts all other work under that lock.
+//
+// Only calls that get the work's context count, and only one of the same kind clears the cause: a read
+// clears that of a read, and a lock that of a lock. An inner call whose function returns nil or reaches
+// [MaxHold] passes on nothing that happened inside it. [Acquire] and [Guard.Track] do not learn the work's
+// result, so they pass everything on.
 func Cause(ctx context.Context) error {
 	if err := endOf(ctx); err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 )
 
 // OldMetricNames also reports distributed_lock.waiters as distributed_lock.waiter.count, and
-// distributed_lock.leases as distributed_lock.lease.count, their names in release cf3c786. It is
+// distributed_lock.leases as distributed_lock.lease.count, their names in the first release. It is
 // off by default, because Prometheus uses the suffix _count for histograms and summaries.
 //
 // Deprecated: Change dashboards and alerts to the current names.

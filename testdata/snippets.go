@@ -29,7 +29,7 @@ var (
 	exporter      trace.SpanExporter
 	databaseURL   string
 
-	work, buildReport, reconcile func(context.Context) error
+	work, reconcile func(context.Context) error
 
 	bill             func(ctx context.Context, invoice string) error
 	reportFor        func(ctx context.Context, due time.Time) error
@@ -37,6 +37,5 @@ var (
 	fetchRate        func(context.Context) (float64, error)
 	consume          func(ctx context.Context, offset int64) (int64, error)
 	registerServices func(*grpc.Server)
-	newStore         func(testName string) guard.Store
 	connectBackend   func(*testing.T) casstore.Backend
 )

@@ -14,6 +14,27 @@
 // Successive writes share one etcd lease, which removes the key some time after the value has expired.
 // A crash or a lost answer during a write can leave an empty etcd lease, which runs out by itself.
 //
+// # Requests
+//
+// A lock takes a read and two writes. While names keep turning out free, the read is left out. Concurrent
+// writes for different names go as nested transactions of one request, up to 32 at a time, which carries
+// the context values of its first caller. Each shared holder has a key and an etcd lease of its own.
+//
+// etcd cannot filter a range by content, so job.List transfers the names of all saved values, and then
+// fetches those without the field NoJob.
+//
+// # Errors
+//
+//   - A wrong password, an unknown or missing user and an answer from another gRPC service are permanent at
+//     once if the store has never worked. Otherwise they are an outage, and permanent after two minutes
+//     without a success.
+//   - The same applies to each of four rights: to read and to write, for locks and for saved values. The
+//     store does not tell names apart, so one that the role does not cover is an outage while others work.
+//   - A rejected certificate and TLS on one side only are permanent if the store has never reached etcd,
+//     and otherwise stay an outage. To recognize the second, the store connects to endpoints that have a
+//     scheme, at most every five seconds.
+//   - A request above the server's limits and a closed client are always permanent.
+//
 // [operation]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/etcd.md
 // [guarantees]: https://github.com/holdfast-go/holdfast/blob/main/docs/guarantees.md
 package etcdstore

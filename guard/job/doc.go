@@ -10,7 +10,7 @@
 //   - If the runner dies or the run is interrupted, by a shutdown, an outage or the loss of any lock
 //     that it holds, it is repeated with the same due time. See [MaxInterruptions] and [AtMostOnce].
 //   - If the function fails or panics, that is recorded and the job goes on. See [Retry].
-//   - After downtime or a long run, the newest due time is made up and older ones are recorded as
+//   - After downtime or a long run, the newest due time runs late and older ones are recorded as
 //     missed. See [CatchUp].
 //   - A changed schedule counts from when it enters the record. While replicas with both are up, each
 //     due time of either is run once. Afterwards the old one is recorded as [Replaced].
@@ -20,4 +20,58 @@
 // key. As under any lease, a paused process can overlap with the next one; see package fence.
 //
 // The store must be a [guard.Saver]. The record is the name's saved value and stays until [Forget].
+//
+// # Repeats
+//
+// An interrupted run is repeated before any newer due time, by the first replica that finds the lock free.
+// While a run is in progress the others try the lock at least every 15 s, and an idle replica reads the
+// record every 5 minutes. If only a call inside the run was cut short, the repeat waits for one TTL, but at
+// most 30 s and never beyond the next due time. Once such calls have reached [MaxInterruptions], [Retry]
+// takes over until the next due time, except after a lost lock. A deadline of the context is not an orderly
+// stop, so it counts as an interruption.
+//
+// If the answer to the save of an outcome is lost, [Run] reports the outcome to observers once it finds it
+// in the record. [RunDue], [Repeat] and [RunNow] return an error instead.
+//
+// # A changed schedule
+//
+// Each due time of a schedule in use is run, or has an entry in the history that says why not, also through
+// rollbacks and canaries. A new schedule counts from the start of the replica that first writes it into the
+// record, which a run in progress or an outage delays. The old one is in use until nobody takes one of its
+// due times for a minute, or for 2 hours under RunDue. A due time of the old schedule
+//
+//   - that an old replica takes is an ordinary run;
+//   - that passed in downtime before the deploy runs if it is the newest, and is otherwise [Missed];
+//   - that nobody takes is [Replaced] if a run of the new schedule stands for it, though an old replica
+//     that was only late still runs it;
+//   - that nobody takes although the change would cost a run, as when 02:30 becomes 02:00 at 02:15, is run
+//     by a new replica a minute later, or is Missed.
+//
+// A record holds 8 schedules. Of a custom schedule other replicas know only the next due time, so they
+// account for that one alone, and Repeat needs to be told the due times inside a missed series.
+//
+// Under RunDue the record changes only when somebody calls. After an aborted canary, or a change that costs
+// a run, the job is [Overdue] until the next call. If all callers stop just after a canary, it is not
+// overdue until the canary's own due time, unless the change would have cost a run. If the first due time
+// of a new schedule is over a minute old, a run of the previous one less than half a period before it
+// stands for it, also for [RequireSuccess].
+//
+// # A lost record
+//
+// A replica that has seen the record writes back its position, the last outcome and success, a pending
+// retry or an interrupted run, and a pause. It cannot know what other replicas have done since its last
+// read, so it records those due times as [Unknown] and runs the newest of them, or none under [AtMostOnce].
+// It remembers only its own schedule, so the due times of another one stay unrecorded unless that still has
+// a replica.
+//
+// A pause that was written back may already be over. The job stays paused, but its state is Unknown and its
+// due times are Missed until [Pause] or [Resume] is called again. A pause that no replica has read yet is
+// lost.
+//
+// In these cases a due time may begin twice even under AtMostOnce:
+//
+//   - A process that starts after the loss takes the job for a new one, and so does each call of RunDue. On
+//     etcd that can also happen within the difference between the replicas' clocks.
+//   - A failover that loses writes returns to an older record. A replica notices that only if the record
+//     lacks a due time or an outcome that it has seen, which one that was cut off meanwhile has not.
 package job

@@ -13,7 +13,7 @@ import (
 // RunNow calls fn under the job's lock, with the present time in UTC as due, and returns its error.
 // Like [guard.Do], it waits for a run in progress, and reports a lost lock even if fn has succeeded.
 // The run is recorded as manual and is never repeated. It replaces no scheduled run: one that comes
-// due meanwhile begins afterwards. To make up a run that has failed, use [Repeat].
+// due meanwhile begins afterwards. To run a failed due time again, use [Repeat].
 func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due time.Time) error) error {
 	return runByHand(ctx, n, fn, false, func(_ *replica, d *decision) error {
 		if d.run.Due = d.now; d.record.blank && d.record.Format == 0 {

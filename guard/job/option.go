@@ -56,7 +56,7 @@ func Retry(policy retry.Policy) Option {
 }
 
 // CatchUp begins a run only if it is at most d late, and otherwise records it as missed. By default
-// the newest due time is made up however late it is. d is at least a second, since every run is a
+// the newest due time runs however late it is. d is at least a second, since every run is a
 // little late. It does not limit the repeats of a run that has begun.
 func CatchUp(d time.Duration) Option {
 	return func(o *options) error {

@@ -15,8 +15,8 @@ import (
 // time and the [guard.Label] of n. Pausing a paused job only confirms the pause, as is necessary after
 // a lost record. A name without a job's record, or with only that of [guard.OncePer], is a [guard.ErrInvalid].
 //
-// Due times that nobody has begun are recorded as paused and are not made up. [RunNow] and [Repeat]
-// still work. A replica of release 721cc7e ignores a pause, and ends it at its next due time.
+// Due times that nobody has begun are recorded as paused and do not run later. [RunNow] and [Repeat]
+// still work. A replica whose release lacks Pause ignores a pause, and ends it at its next due time.
 func Pause(ctx context.Context, n guard.Name) error {
 	return edit(ctx, n, func(d *decision, label string) {
 		if !d.record.paused() {

@@ -32,7 +32,7 @@ const (
 
 	Scheduled State = "scheduled" // The first due time is still to come.
 	Overdue   State = "overdue"   // A due time has waited for more than 2 minutes, or waits for a process that "holdfast job" has left behind.
-	Future    State = "future"    // A clock that was over 15 minutes ahead has used up due times.
+	Future    State = "future"    // A run was recorded by a clock that was over 15 minutes ahead, so earlier due times are skipped.
 )
 
 // Healthy reports whether the state needs nobody's attention.

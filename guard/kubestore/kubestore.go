@@ -1,21 +1,3 @@
-// Package kubestore keeps locks in Kubernetes Leases. It is for leaders and jobs, not for a lock per
-// request: each grant, renewal and release is a write to the cluster's etcd. There are no shared
-// locks, and waiters are not served in order.
-//
-//	store, err := kubestore.InCluster("")
-//
-// # Clocks
-//
-// Clients need no synchronized clocks. A process that has seen the last write of a Lease
-// counts from then, as client-go does. A process that comes later asks the API server how old that
-// write is. The server counts whole seconds, and 2 s are allowed for clocks of API servers that
-// differ, so such a process sees a dead holder's lease end up to 4 s late. The clients' clocks matter
-// for the last 2 s of a cool-down, and if somebody has cleared the managedFields of a Lease.
-//
-// The manual covers [operation], the Role, the move from client-go's election, and the [guarantees].
-//
-// [operation]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/kubernetes.md
-// [guarantees]: https://github.com/holdfast-go/holdfast/blob/main/docs/guarantees.md
 package kubestore
 
 import (

@@ -1,13 +1,3 @@
-// Package mysqlstore keeps locks in one table of MySQL or MariaDB, through database/sql. It supports
-// every verb and kind of lock, saved values and jobs.
-//
-//	store, err := mysqlstore.Open("mysql", "app:password@tcp(db:3306)/shop")
-//
-// Run [Migrate] first. Each statement commits by itself, so a client that freezes
-// holds no row lock. The manual covers [operation] and the [guarantees] under failures.
-//
-// [operation]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/mysql.md
-// [guarantees]: https://github.com/holdfast-go/holdfast/blob/main/docs/guarantees.md
 package mysqlstore
 
 import (

@@ -23,6 +23,21 @@
 // They are as durable as grants, and are loaded from a writable primary only. Later writes delete
 // expired rows.
 //
+// # Errors
+//
+//   - A refused login, an unknown database and a missing right to connect are permanent at once if no
+//     statement has succeeded. Otherwise they are an outage, and permanent after two minutes without a
+//     success.
+//   - The same applies to a missing right, table, function or schema, but for each operation: an exclusive
+//     lock with its renewals and release, a shared one, Save, Load, Break and each kind of listing.
+//   - A TLS error, a bad parameter and a database that PgBouncer does not know are permanent if no
+//     statement has succeeded, and otherwise stay an outage.
+//   - A refusal of PgBouncer's own login stays an outage, since PgBouncer reports it like a server that is
+//     down. So does a certificate that lib/pq rejects under [OpenConnector].
+//
+// A statement whose caller has left gets another second to finish, because cancelling it would cost its
+// connection.
+//
 // [migration and operation]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/postgresql.md
 // [guarantees]: https://github.com/holdfast-go/holdfast/blob/main/docs/guarantees.md
 package pgstore

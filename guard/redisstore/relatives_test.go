@@ -117,7 +117,7 @@ func TestRestartGraceWorksWithoutInfoInScripts(t *testing.T) {
 // rightsFor returns the documented rights, with those that the package comment adds for a setup.
 func rightsFor(t *testing.T, setup string) []string {
 	t.Helper()
-	text, err := os.ReadFile("redisstore.go")
+	text, err := os.ReadFile("doc.go")
 	require.NoError(t, err)
 	more := regexp.MustCompile(setup + `: +(\+.*)`).FindSubmatch(text)
 	require.NotNil(t, more)

@@ -30,4 +30,13 @@
 // has loaded or saved, and not afterwards. Once any reader has got a value, none gets an older one.
 // Both hold only while no node loses data. A node that is unreachable until 15 minutes after a value
 // has expired or was deleted can also bring an older state back.
+//
+// Each node counts a value's time from when it received it. If a write reached one of them late, the value
+// can be missing for one read and back for the next, for as long as that delay.
+//
+// Save and a Load without the lock take two round trips, and a Load by the holder three. Copying a value to
+// a node that lacks it takes one more. The holder's first Load takes six if a node is unreachable, lacks
+// the lease or has another value. It then writes the value back, and announces that in the key
+// lock:{NAME%seal}:saved, which expires 15 minutes after that value would. A reader that finds an
+// unfinished write-back completes it.
 package redlock

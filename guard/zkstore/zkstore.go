@@ -1,16 +1,3 @@
-// Package zkstore keeps locks in ZooKeeper. It offers what package casstore does: there are no shared locks,
-// and waiters are not served in order.
-//
-//	store, err := zkstore.New(conn, "/holdfast", zk.AuthACL(zk.PermAll))
-//
-// A lock is a lease with a TTL in a persistent node. It outlasts the loss of a session, and it does not
-// exclude Curator's locks or those of zk.NewLock. Leases end by the clock of the ensemble's leader, so the
-// members' clocks must agree within the [Skew].
-//
-// The manual covers [operation] and the [guarantees].
-//
-// [operation]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/zookeeper.md
-// [guarantees]: https://github.com/holdfast-go/holdfast/blob/main/docs/guarantees.md
 package zkstore
 
 import (

@@ -43,4 +43,12 @@
 // their names; then one that was idle for long is forgotten. The store is asked only while
 // somebody looks at the page. To find jobs, job.List has the store search its saved values: every
 // 5 seconds in a small store, and every 1 to 5 minutes with 10,000 jobs. All viewers share that scan.
+//
+// # Commands
+//
+// The commands that the page shows are quoted for bash, dash, zsh and fish, and include the store's prefix
+// or schema if it was passed to [Store]. They name a Redis that needs no credentials, TLS, Sentinel or Unix
+// socket, and otherwise need HOLDFAST_STORE. On PostgreSQL unlocking is offered as SQL, unless the name has
+// a backslash or an invisible character. There are none for memstore, zkstore, a store of your own, an etcd
+// client with a namespace, or a Redlock whose nodes are not all Redis with the same prefix.
 package lockpage

@@ -44,7 +44,7 @@ func (e *jobEntry) problem() (says string, lead []word) {
 		}
 		return " is overdue", say("No replica has started the job. If it is retired, remove it with job.Forget or holdfast jobs --forget.")
 	case job.Future:
-		return " has a record from the future", say("A clock that was ahead has used up due times. Correct it, then use job.Forget or holdfast jobs --forget.")
+		return " has a record from the future", say("A clock that was ahead has recorded a run, so due times are skipped. Correct it, then use job.Forget or holdfast jobs --forget.")
 	case job.Unknown:
 		if !e.PausedAt.IsZero() {
 			return " may be paused by mistake", say("The store lost the job’s record, and a replica has written back the pause by *. Pause it again, or resume it.", visible(e.PausedBy))

@@ -11,6 +11,21 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
+// A write that loses its race appends its calls to the row's inbox as a note, and every writer applies the
+// notes before its own calls. So the second write after a note contains it, whoever makes that write.
+//
+//   - The caller reads its answer from the stored record, so a lease counts only once a compare-and-swap
+//     has stored it. If its lease was over, the writer leaves the reason in the inbox.
+//   - A version defeats a late write, but not a late note. So each process numbers its attempts, and each
+//     write stores a receipt with the highest number of its process.
+//   - A note expires after a second plus a few round trips, unless it is a release. A process that is
+//     killed just after it has posted an acquisition can therefore get the name, as if its write had won. A
+//     waiter's note only joins the queue.
+//   - The inbox takes only 16 notes, or 32 from holders. With each note MySQL copies the locks of all
+//     statements that wait for the row, which stalls a large crowd for seconds.
+//   - The first attempt of a Try is not posted, nor one with a value of 4 KiB or more. If the time of a Try
+//     ends during a race, it is refused if another process has held the name since it began.
+
 // maxNoteLife bounds the life of a note. A receipt lasts that long, so it outlives all that it voids.
 const maxNoteLife = storekit.CallLimit
 

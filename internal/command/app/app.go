@@ -22,7 +22,7 @@ const help = `holdfast runs commands under a distributed lock, and shows who hol
 Locks are kept in Redis, Valkey, a Redlock, PostgreSQL, MySQL, etcd or Kubernetes.
 
   holdfast run [flags] NAME -- command [args...]   run a command under a lock
-  holdfast once --every D NAME -- command...       run a job once per period in a fleet
+  holdfast once --every D NAME -- command...       run a command once per period in a fleet
   holdfast job --cron EXPR NAME -- command...      run a job at each due time in a fleet
   holdfast jobs [--check] [PATTERN]                list the jobs and how they went
   holdfast ls [PATTERN]                            list the locks that are taken

@@ -24,7 +24,7 @@ Flags:
   --check    exit with 1 if a job needs attention, or if PATTERN is given (other
              than "*") and no such job has a record
   --pause    wait for a run in progress, then begin no other until --resume. Due
-             times in the pause are recorded as paused, and are not made up.
+             times in the pause are recorded as paused, and do not run later.
   --label TEXT  who pauses the job, and why; default user@host
   --wait D   how long --pause, --resume and --forget wait for a run in progress;
              default: no limit, and 5 s for --forget
@@ -42,7 +42,7 @@ Otherwise it is
             its pause is over; then use --pause or --resume
   overdue   a due time has waited for more than 2 minutes, or waits for a process
             that the last run has left behind
-  future    a clock that was ahead has used up due times; correct it and use --forget
+  future    a clock that was ahead has recorded a run; correct it and use --forget
 
 Exit codes:
   0    done

@@ -19,7 +19,7 @@ const jobUsage = `usage: holdfast job --cron EXPR [--tz ZONE] [--once] [flags] N
        holdfast job --now [flags] NAME -- command [args...]
 
 Stays and runs the command at each due time, on one of the machines where it was
-started. An interrupted run is repeated. After downtime the newest due time is made up.
+started. An interrupted run is repeated. After downtime the newest due time runs late.
 "holdfast jobs" and "holdfast show NAME" list the runs, and "holdfast jobs --pause NAME"
 pauses the job.
 

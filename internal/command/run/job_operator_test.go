@@ -7,6 +7,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -51,6 +52,26 @@ func manifestFlags(t *testing.T) []string {
 	store := slices.Index(flags, "--store")
 	due := time.Now().UTC().Add(-2 * time.Hour)
 	return append(slices.Delete(flags, store, store+2), "--cron", due.Format("4 15 * * *"), "--tz=UTC", "--retry-delay=2s", "--ttl=4s")
+}
+
+// With KillMode=mixed, systemd sends TERM to holdfast alone.
+func TestStoppingTheManualsSystemdUnitLeavesTheRunToAnotherMachine(t *testing.T) {
+	f := newFleet(t)
+	manual, err := os.ReadFile("../../../docs/production.md")
+	require.NoError(t, err)
+	require.Contains(t, string(manual), "\nKillMode=mixed\n")
+	found := regexp.MustCompile(`\nExecStart=/\S+/holdfast job --cron '([^']+)' (.*) \S+ -- /`).FindStringSubmatch(string(manual))
+	require.NotNil(t, found)
+	flags := slices.Concat([]string{"--cron", found[1]}, strings.Fields(found[2]), []string{often})
+
+	first := f.shell(blocks, flags...)
+	due := strings.TrimSuffix(first.next(), " 1")
+	second := f.shell(blocks, flags...)
+	first.Signal(syscall.SIGTERM)
+	assert.Equal(t, 128+int(syscall.SIGTERM), first.End())
+	assert.Equal(t, due+" 2", second.next())
+	second.Signal(syscall.SIGTERM)
+	second.End()
 }
 
 func TestTheManualsCronJobReportsOnlyFinishedWorkAsDone(t *testing.T) {

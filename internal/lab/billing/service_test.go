@@ -61,7 +61,7 @@ func newService(ctx context.Context, c config, store guard.Store, client *http.C
 	return s, err
 }
 
-// run serves until stopping ends or a part ends by itself, and then shuts down as docs/shutdown.md shows.
+// run serves until stopping ends or a part ends by itself, and then shuts down as docs/production.md shows.
 func (s *service) run(stopping context.Context, webPort, rpcPort net.Listener) error {
 	rpc, err := s.rpcServer()
 	if err != nil {

@@ -35,7 +35,7 @@ var differences = []difference{
 	{"Permits in a refusal", "etcd", regexp.MustCompile(`on shared\S*: refusal.permits is [1-9], not 0`)},
 	{"Permits of a holder", "Redis, PostgreSQL", regexp.MustCompile(`shared.permits is [1-9]`)},
 	{"Age of a shared holder", "Redis, PostgreSQL", regexp.MustCompile(`shared(\S*: refusal)?.age is none|^list .* shared.age`)},
-	{"Age after a floor", "PostgreSQL", regexp.MustCompile(`cached(\S*: refusal)?.age is none, not 0m`)},
+	{"Age of a lease with a raised token", "PostgreSQL", regexp.MustCompile(`cached(\S*: refusal)?.age is none, not 0m`)},
 	{"Shared holders in a list", "PostgreSQL, etcd", regexp.MustCompile(`^list on shared\S*: entries is 1,`)},
 	{"Waiters of a shared lease", "Redis, PostgreSQL, etcd", regexp.MustCompile(`-shared on \S+: waiters is`)},
 	{"Waiters that have left", "Redis", regexp.MustCompile(`^(renew|repeat) on exclusive: waiters is true`)},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -37,6 +38,8 @@ func TestTheManualSaysWhatEachStoreSupports(t *testing.T) {
 	require.NoError(t, err)
 	_, table, found := strings.Cut(string(page), "| Feature ")
 	require.True(t, found)
+	common := regexp.MustCompile(`Every store has ([^.]*)`).FindSubmatch(page)
+	require.NotNil(t, common)
 	table, _, _ = strings.Cut(strings.ReplaceAll(table, "`", ""), "\n\n")
 	rows := strings.Split(table, "\n")
 	cells := func(row string) []string { return strings.Split(strings.Trim(row, "| "), " | ") }
@@ -46,6 +49,9 @@ func TestTheManualSaysWhatEachStoreSupports(t *testing.T) {
 	for i, column := range columns {
 		t.Run(column, func(t *testing.T) {
 			documented, actual := map[string]string{}, map[string]string{}
+			for _, feature := range regexp.MustCompile("`(\\w+)`").FindAllSubmatch(common[1], -1) {
+				documented[string(feature[1])] = "yes"
+			}
 			for _, row := range rows[2:] {
 				documented[cells(row)[0]] = cells(row)[i+1]
 			}
@@ -124,7 +130,7 @@ func tryFeatures(t *testing.T, store guard.Store) map[string]error {
 	errorOf := func(_ any, err error) error { return err }
 
 	results := tryStoreFeatures(t, store)
-	results["Do and its variants"] = guard.Do(ctx, locks.Name("do"), work)
+	results["Do"] = guard.Do(ctx, locks.Name("do"), work)
 	results["All"] = guard.All(ctx, []guard.Name{locks.Name("a"), locks.Name("b")}, work)
 	results["OncePer"] = errorOf(guard.OncePer(ctx, locks.Name("job"), time.Hour, work))
 	results["job"] = job.RunNow(ctx, locks.Name("scheduled"), func(ctx context.Context, _ time.Time) error { return work(ctx) })
@@ -134,7 +140,7 @@ func tryFeatures(t *testing.T, store guard.Store) map[string]error {
 	results["AtMost"] = guard.Do(ctx, locks.With(guard.AtMost(2)).Name("permits"), work)
 	results["Shared"] = guard.Do(ctx, locks.With(guard.Shared()).Name("readers"), work)
 	saved := locks.Name("saved")
-	results["Save, Load, Delete"] = guard.Do(ctx, saved, func(ctx context.Context) error {
+	results["Save"] = guard.Do(ctx, saved, func(ctx context.Context) error {
 		if err := guard.Save(ctx, saved, time.Hour, 7); err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ var voids = map[world.Fault]void{
 
 // lateCoolDown is how late a process that did not see a cool-down begin may see it end.
 //
-// Source: docs/stores/kubernetes.md, "Clocks".
+// Source: guard/kubestore/doc.go, "Clocks".
 var lateCoolDown = map[Ground]time.Duration{Kubernetes: 2 * time.Second}
 
 // Faults that only a lottery has.

@@ -1,4 +1,4 @@
-// Package recipe_test runs the manual's recipes for PostgreSQL on a real server.
+// Package recipe_test runs the manual's recipes for SQL databases on real servers.
 package recipe_test
 
 import (

@@ -1,0 +1,93 @@
+// Package redisstore keeps locks on one logical Redis: a single server, a
+// primary with replicas (Sentinel) or Cluster, through any redis.UniversalClient
+// but a Ring. Redis 6.2 or newer with eviction off (maxmemory-policy noeviction):
+// an evicted lease is a lost lease.
+//
+// # Format
+//
+// All keys of a name share one hash tag, so they lie in one Cluster slot. The
+// format is stable.
+//
+//	lock:{order/42}            the lease: flag, owner, "|", token, "|", trace, "|", label. Behind the trace "@"
+//	                           and the holder's channel, if it may keep the name after its work
+//	lock:{order/42}:fence      the mark: first token of the last grant, "|", until when others may stand in line
+//	lock:{order/42}:q  :w      who waits (sorted set), until when they count as alive (hash)
+//	lock:{order/42}:x:<owner>  tombstone, 60 s: a late request of this owner is refused. "forced" if its
+//	                           lease was taken away, and then it stays as long as that would have
+//	lock:{order/42}:saved      the saved value (hash): version (token, " ", count), expiry (ms since 1970) and
+//	                           value. The key outlives the expiry by 15 minutes, on a redlock possibly by more
+//
+// The flag is "-" if nobody waits, "+" if somebody does, "~" while the name rests
+// after its release. A name that is held together is a sorted set, of owner, "|",
+// trace, "|", label by the end of the lease. A plain SET lock:{order/42} x NX PX of another program excludes these
+// locks and is excluded by them; its value is never touched.
+//
+// # Fencing tokens
+//
+// A grant owns 64 consecutive tokens. Its first one is the largest of the mark plus 64 and the
+// server's time in µs. The mark expires a minute after the time that its token stands for, so
+// old names take no memory. Tokens of a name rise as long as the server's clock steps back by
+// less than that. If the mark is lost (FLUSHALL, eviction, a failover that lost writes) they
+// still rise if no mark was ahead of the next server's clock; a mark is ahead of its own
+// server's clock by 60 s at most.
+//
+// # Saved values
+//
+// A value of [guard.Save] is as durable as the server's other data: a restart without persistence
+// loses it, and without [Replicas] a failover may bring back an older one. While a Cluster moves
+// the slot of a name, saving its first value has to wait until the move is over.
+//
+// # Commands
+//
+// To acquire and to release are one script call each; a release uses DELEX or DELIFEQ instead where
+// it can. Requests made while others are in flight are sent together, in one pipeline or in shared
+// script calls; see [OneServer]. No request is delayed for this.
+//
+// # Rights
+//
+// An ACL user needs
+//
+//	~lock:* resetchannels &lock:* -@all +eval +evalsha +time +get +set +del +exists +pexpire +pttl
+//	+setrange +hget +hset +hdel +zadd +zrem +zrange +zscore +publish +subscribe +unsubscribe
+//	+ping +hello +info +lastsave +type +unlink +zcard +zcount +zrangebyscore +zremrangebyrank
+//
+// with the prefix before lock: if one is set. Without channels waiters poll;
+// restart grace needs INFO, and LASTSAVE makes it cheaper. [Store.List], [Store.ListSaved] and
+// [Store.ListJobs] need SCAN, too. Some setups need more:
+//
+//	a database other than 0:  +select
+//	a Cluster:                +cluster|slots +command +asking +readonly
+//	the option Replicas:      +wait
+//	faster releases:          +delex on Redis 8.4 or newer, +delifeq on Valkey 9 or newer
+//
+// A login or a right that has never worked fails at once. If the server refuses one that has worked
+// for this Store, that is an outage for two minutes, and only then a permanent error. So
+// [guard.Lead] and jobs outlast the rotation of a password and the rewriting of an ACL.
+//
+// The right to some keys counts as having worked if the name that this kind of request first had is now
+// refused too. To find that out, the store sends EVAL "return 1" with those keys. A right that a request
+// needs only at times, such as ZADD for joining a queue, can look like an outage although it was never
+// there; [Store.Check] finds such rights. A key of another type and a closed client are always permanent.
+//
+// To recognize TLS on one side only, a store that has never had an answer tries a PING and a handshake at
+// the client's address, without credentials. It cannot do that for Sentinel or a custom Dialer.
+//
+// # Release without a script
+//
+// A lock that nobody waits for is released with DELEX or DELIFEQ, except under guard.Keep and on a redlock.
+// The first release on each node runs the script, which also reports whether the user may run one of them,
+// so an older server or a narrow ACL causes no errors. A refused command is repeated at once with the
+// script. The store asks again
+//
+//   - once a minute if the command or the right is missing, or a hook renames the keys of scripts;
+//   - with the next release if the command has worked and then fails;
+//   - after an hour if it fails on its first use, as behind a proxy, or after a minute if the script fails
+//     too or the value did not match.
+//
+// # Behind a proxy or on a Cluster
+//
+// The script of [Store.ListJobs] declares no keys, so a sharding proxy may pass it to just one server. The
+// store notices that and reads all values instead, unless the proxy's own SCAN covers all servers in one
+// reply. With [Replicas], the names in the first slot of a new Cluster node are unavailable while it
+// receives that slot.
+package redisstore

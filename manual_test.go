@@ -1,0 +1,71 @@
+package holdfast_test
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// hashesIn returns the words of seven hexadecimal digits that are neither numbers nor all letters.
+func hashesIn(text string) []string {
+	return slices.DeleteFunc(regexp.MustCompile(`\b[0-9a-f]{7}\b`).FindAllString(text, -1), func(word string) bool {
+		return !strings.ContainsAny(word, "abcdef") || !strings.ContainsAny(word, "0123456789")
+	})
+}
+
+// The limit on the width keeps longer lines from making up for more text.
+func TestTheManualStaysShort(t *testing.T) {
+	lines := 0
+	for page, text := range readPages(t) {
+		if !strings.HasPrefix(page, "docs/") || strings.HasPrefix(page, "docs/results/") {
+			continue
+		}
+		lines += strings.Count(text, "\n")
+		for line := range strings.Lines(codeBlock.ReplaceAllString(text, "")) {
+			if line = strings.TrimSpace(line); !strings.HasPrefix(line, "|") {
+				assert.LessOrEqual(t, utf8.RuneCountInString(line), 140, "%s: %s", page, line)
+			}
+		}
+	}
+	assert.LessOrEqual(t, lines, 2478)
+}
+
+func TestOnlyUpgradingAndTheChangelogNameCommits(t *testing.T) {
+	pages := readPages(t)
+	require.NotEmpty(t, hashesIn(pages["CHANGELOG.md"]))
+	for page, text := range pages {
+		if page != "CHANGELOG.md" && page != "docs/upgrading.md" {
+			assert.Empty(t, hashesIn(text), page)
+		}
+	}
+}
+
+// A test of package redisstore runs the rule of its documentation on a server.
+func TestTheRedisPageHasTheTestedACL(t *testing.T) {
+	source, err := os.ReadFile("guard/redisstore/doc.go")
+	require.NoError(t, err)
+	tested := regexp.MustCompile(`(?s)~lock:\*.*?\n//\n`).FindString(string(source))
+	shown := regexp.MustCompile("~lock:\\*[^`]*").FindString(readPages(t)["docs/stores/redis.md"])
+	require.NotEmpty(t, shown)
+	assert.Equal(t, strings.Fields(strings.ReplaceAll(tested, "//", "")), strings.Fields(shown))
+}
+
+// Readers can skip what is not meant for them only if the overview sorts every name.
+func TestTheOverviewOfGuardListsEveryFunctionAndType(t *testing.T) {
+	overview, err := os.ReadFile("guard/doc.go")
+	require.NoError(t, err)
+	index, err := exec.CommandContext(t.Context(), "go", "doc", "-short", "./guard").Output()
+	require.NoError(t, err)
+	names := regexp.MustCompile(`(?m)^ *(?:func|type) (\w+)`).FindAllStringSubmatch(string(index), -1)
+	require.NotEmpty(t, names)
+	for _, name := range names {
+		assert.True(t, strings.Contains(string(overview), "["+name[1]+"]"), "guard/doc.go does not mention %s", name[1])
+	}
+}
