@@ -9,11 +9,11 @@ import (
 	"github.com/holdfast-go/holdfast/retry"
 )
 
-// OncePer runs fn unless it has run in this period already, in any process. It is for jobs with a
-// schedule: call it on every replica when the job is due, and only then. It returns
+// OncePer runs fn unless it has run in this period already, in any process. It is for work with a
+// schedule: call it on every replica when the work is due, and only then. It returns
 //   - (true, fn's error) if fn ran,
 //   - (false, nil) if a run began within nine tenths of period, or a living process runs it now,
-//   - (false, error) otherwise. Then the job may not have run anywhere.
+//   - (false, error) otherwise. Then fn may not have run anywhere.
 //
 // Prefer package job if each due time matters: it repeats a run whose process died, catches up on
 // one that was missed, and follows daylight saving. Prefer OncePer for a cool-down without a calendar,
@@ -25,8 +25,8 @@ import (
 //
 // Every run uses up the period, however it ends: success, an error, a panic, a lost lease, the
 // end of the process. If a run takes longer than the period, the next one starts only after it
-// has ended. Set period to the shortest time between two scheduled runs: 24 hours for a daily job,
-// 28 days for a monthly one. 100 ms to 366 days.
+// has ended. Set period to the shortest time between two scheduled runs: 24 hours for daily work,
+// 28 days for monthly work. 100 ms to 366 days.
 //
 // A changed period applies at once, to the last run that is still recorded. But a shorter one does not
 // end the lease of a run without an outcome, which may be cut off and still working: calls return
@@ -45,9 +45,9 @@ import (
 // could not be saved either. On a store that is no [Saver] a
 // run is inferred from its lease.
 //
-// To run a failed job again before the next period, take its lock away: holdfast unlock, or
+// To run failed work again before the next period, take its lock away: holdfast unlock, or
 // [Inspector]. Do not use n for anything else: others wait for the cool-down. Give the Guard a TTL
-// below the period. If the store loses its data the job may run a second time.
+// below the period. If the store loses its data fn may run a second time.
 func OncePer(ctx context.Context, n Name, period time.Duration, fn func(context.Context) error) (ran bool, err error) {
 	if fn == nil {
 		return false, invalid("OncePer: the function is nil")

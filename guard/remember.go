@@ -29,7 +29,7 @@ import (
 // struct may gain or lose some fields. To drop a result early use holdfast unlock, or [Inspector].
 //
 // If ctx ends, so does fn's context. In an HTTP handler use context.WithoutCancel, or a client that
-// hangs up cancels fn for all who wait. A call with a wait limit may get an [ErrHeld] while another
+// hangs up cancels fn half-way. A call with a wait limit may get an [ErrHeld] while another
 // runs fn.
 //
 // Do not use n for anything else: others wait until the value is gone.

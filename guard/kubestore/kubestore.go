@@ -45,7 +45,8 @@ func New(client *http.Client, serverURL, namespace string) (*Store, error) {
 }
 
 // InCluster returns a Store that uses the service account of its pod. An empty namespace means the
-// pod's own. The token is read again for each request, since the kubelet rotates it.
+// pod's own. The token is read again for each request, since the kubelet rotates it. The CA
+// certificate is read once, so a new one needs a restart.
 func InCluster(namespace string) (*Store, error) {
 	pod, err := kubeclient.InPod(kubeclient.ServiceAccount)
 	if err != nil {

@@ -17,7 +17,8 @@
 //
 // # Errors
 //
-// A wrong database, password, parameter or certificate fails the first call at once. So does a right that
+// A wrong database, password or parameter fails the first call at once, and with [Open] a wrong certificate.
+// So does a right that
 // the store has never used successfully: without the table, SELECT, INSERT or UPDATE, a new store returns
 // guard.ErrUnsupported. What has worked and is then refused is an outage for two minutes. TLS errors of a
 // store that has worked stay an outage.

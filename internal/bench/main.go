@@ -255,7 +255,7 @@ func (c *config) measure(bin string, plan []work.Workload, wait func() bool) (*w
 func (c *config) about(begin time.Time, load, versions string) []string {
 	about := []string{
 		fmt.Sprintf("%v, `%s`", time.Since(begin).Round(time.Second),
-			strings.Join(append([]string{"go run ."}, os.Args[1:]...), " ")),
+			"make bench ARGS='"+strings.Join(os.Args[1:], " ")+"'"),
 		fmt.Sprintf("%s/%s, %s, on loopback%s", runtime.GOOS, runtime.GOARCH, place.About(), load),
 		fmt.Sprintf("%s without persistence, %s, TTL %v", versions, runtime.Version(), c.ttl),
 	}

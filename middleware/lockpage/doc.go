@@ -46,9 +46,10 @@
 //
 // # Commands
 //
-// The commands that the page shows are quoted for bash, dash, zsh and fish, and include the store's prefix
-// or schema if it was passed to [Store]. They name a Redis that needs no credentials, TLS, Sentinel or Unix
-// socket, and otherwise need HOLDFAST_STORE. On PostgreSQL unlocking is offered as SQL, unless the name has
-// a backslash or an invisible character. There are none for memstore, zkstore, a store of your own, an etcd
-// client with a namespace, or a Redlock whose nodes are not all Redis with the same prefix.
+// The commands that the page shows are quoted for bash, dash, zsh and fish. If the store was passed to
+// [Store], they include its prefix or schema, and the address of a Redis without credentials, TLS, Sentinel
+// or a Unix socket. For other stores, set HOLDFAST_STORE. On PostgreSQL unlocking is offered as SQL, unless
+// the name has a backslash or an invisible character. There are no commands for memstore, zkstore, a store
+// of your own, an etcd client with a namespace, or a Redlock whose nodes are not all Redis with the same
+// prefix.
 package lockpage

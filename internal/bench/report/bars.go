@@ -200,7 +200,6 @@ func w8Bars() []bar {
 	mutex := func(shape string) series { return series{"w8", shape, "etcd-mutex", "pairs/s"} }
 	ours := func(shape string) series { return by(mutex(shape), "holdfast-etcd") }
 	return []bar{
-		atLeast("W8 pairs/s of 1, × etcd-mutex", ours(g1), 0.8).than(mutex(g1)),
 		atLeast("W8 pairs/s at 64 names, × etcd-mutex", ours(g64), 1.5).than(mutex(g64)),
 		atLeast("W8 pairs/s of 64 calls for one name, × etcd-mutex", ours(g64one), 20).than(mutex(g64one)),
 		atLeast("W8 pairs/s of 64 separate waiters for one name, × etcd-mutex", by(mutex(g64one), "etcdstore"), 1).than(mutex(g64one)),

@@ -80,7 +80,7 @@ func histories(more string) error {
 	}
 	fmt.Printf("seed %d, histories that fail are saved in %s\n", s.Seed, s.Save)
 	total := s.Do()
-	page := total.Page(fmt.Sprintf("`%s` with %s", strings.Join(append([]string{"go run ."}, os.Args[1:]...), " "), about())) + more
+	page := total.Page(fmt.Sprintf("`make faults ARGS='%s'` with %s", strings.Join(os.Args[1:], " "), about())) + more
 	fmt.Printf("\n%s\n\n%s", strings.Join(total.Lines(), "\n"), page)
 	if *out != "" {
 		if err := os.WriteFile(*out, []byte(page), 0o644); err != nil {

@@ -33,7 +33,7 @@ var Scenes = []Scene{
 	{"node of a bare majority restarted empty", "grace-off", Exclusion, restartedEmpty},
 	{"node whose clock is ahead answers one client only", "naive-max", Order, clockAhead},
 	{"write-back that arrives after the lease has passed on", "write-back-unconditional", Exclusion, lateWriteBack},
-	{"client frozen between its grants and its knowing of them", "elapsed-ignored", Exclusion, frozenAsking},
+	{"client frozen before it reads its grants", "elapsed-ignored", Exclusion, frozenAsking},
 }
 
 // BareMajority is a scene in which two holders are rightly found: a clock that
