@@ -17,17 +17,19 @@ import (
 )
 
 var (
-	ctx           context.Context
-	err           error
-	store         guard.Store
-	locks, orders *guard.Guard
-	rdb           *redis.Client
-	db            *sql.DB
-	mux, debugMux *http.ServeMux
-	payHandler    http.Handler
-	req           *http.Request
-	exporter      trace.SpanExporter
-	databaseURL   string
+	ctx            context.Context
+	err            error
+	store          guard.Store
+	locks, orders  *guard.Guard
+	rdb            *redis.Client
+	db             *sql.DB
+	mux, debugMux  *http.ServeMux
+	payHandler     http.Handler
+	req            *http.Request
+	exporter       trace.SpanExporter
+	grpcServer     *grpc.Server
+	drain, answers context.Context
+	databaseURL    string
 
 	work, reconcile func(context.Context) error
 
