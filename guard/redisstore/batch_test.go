@@ -44,11 +44,11 @@ func (s *sends) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proces
 func (s *sends) note(cmds ...redis.Cmder) {
 	var list []string
 	for _, cmd := range cmds {
-		if !strings.HasPrefix(cmd.Name(), "eval") {
+		if !strings.HasPrefix(cmd.Name(), "eval") && cmd.Name() != "delex" && cmd.Name() != "delifeq" {
 			continue
 		}
 		args := []string{cmd.Name()}
-		for _, arg := range cmd.Args()[2:] { // without the script
+		for _, arg := range cmd.Args()[2:] { // without the script, or the key of a native release
 			args = append(args, fmt.Sprint(arg))
 		}
 		list = append(list, strings.Join(args, " "))
@@ -296,7 +296,13 @@ func TestEveryRequestOfAStalledBatchIsRepeated(t *testing.T) {
 	_, sent := hook.all()
 	require.NotEmpty(t, held)
 	for _, call := range held {
-		assert.Contains(t, sent[slices.Index(sent, call)+1:], call)
+		later := sent[slices.Index(sent, call)+1:]
+		if strings.HasPrefix(call, "del") { // A native release is repeated with the script, for the same owner.
+			owner := call[strings.Index(call, " -"):strings.Index(call, "|")]
+			assert.Contains(t, strings.Join(later, "\n"), owner)
+			continue
+		}
+		assert.Contains(t, later, call)
 	}
 	nothingLeft(t, s, "n")
 }
