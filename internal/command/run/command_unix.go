@@ -25,6 +25,8 @@ type command struct {
 	ended   chan struct{}      // closed when process has ended
 	gone    chan struct{}      // closed when nothing is left of the command
 
+	settleWithin time.Duration // It limits how long a signal waits for forks in progress.
+
 	witnessIDs sync.Map  // It has the process ids of the witnesses, which are no part of the command.
 	failedAt   time.Time // It says when a leftover process last failed, and may be read once gone is closed.
 }
@@ -106,22 +108,33 @@ func (c *command) signalAll(s syscall.Signal) {
 // continued last, so that they do not notice.
 func (c *command) signalEach(s syscall.Signal, matches func(process) bool) {
 	var stopped []func(syscall.Signal) error
-	stop := func(send func(syscall.Signal) error) {
-		if send(syscall.SIGSTOP) == nil {
+	stopping := map[int]bool{} // It is false for a process that is out of reach.
+	stop := func(pid int, send func(syscall.Signal) error) {
+		if stopping[pid] = send(syscall.SIGSTOP) == nil; stopping[pid] {
 			stopped = append(stopped, send)
 		}
 	}
-	leader := process{pid: c.process.Pid}
-	if matches(leader) {
-		stop(func(s syscall.Signal) error { return c.process.Signal(s) })
+	if matches(process{pid: c.process.Pid}) {
+		stop(c.process.Pid, func(s syscall.Signal) error { return c.process.Signal(s) })
 	}
-	for seen, before := map[int]bool{leader.pid: true}, -1; before < len(stopped); {
-		before = len(stopped)
+	// The first quiet pass shows that nobody is running, and the second lists what they had started by then.
+	until := time.Now().Add(c.settleWithin)
+	for quiet := 0; quiet < 2; {
+		before, forking := len(stopped), false
+		patient := s != syscall.SIGKILL && time.Now().Before(until) // KILL is repeated instead.
 		for _, p := range c.family() {
-			if _, witness := c.witnessIDs.Load(p.pid); !seen[p.pid] && !witness && matches(p) {
-				stop(func(s syscall.Signal) error { return syscall.Kill(p.pid, s) })
+			_, seen := stopping[p.pid]
+			switch _, witness := c.witnessIDs.Load(p.pid); {
+			case witness || !matches(p):
+			case patient && p.running && (stopping[p.pid] || p.inherited>>(s-1)&1 != 0):
+				forking = true // It may still complete a fork, or would lose s to the handler of its parent.
+			case !seen:
+				stop(p.pid, func(s syscall.Signal) error { return syscall.Kill(p.pid, s) })
 			}
-			seen[p.pid] = true
+		}
+		if quiet++; forking || before < len(stopped) {
+			quiet = 0
+			time.Sleep(time.Millisecond)
 		}
 	}
 	for _, next := range []syscall.Signal{s, syscall.SIGCONT} {
@@ -136,7 +149,9 @@ type process struct {
 	pid, parent int
 	name        string
 	dead        bool   // and not reaped yet
+	running     bool   // It is on a CPU, or waits for one or inside the kernel.
 	ignored     uint64 // Bit n-1 is set if the process ignores signal n.
+	inherited   uint64 // Bit n-1 is set if it catches signal n, and has hardly run since its fork.
 }
 
 // apart reports whether p has left our process group, as GNU timeout and daemons do.

@@ -44,13 +44,20 @@ func readProcess(id string) (p process, ok bool) {
 		return p, false // it has ended
 	}
 	start, end := strings.Index(string(stat), "("), strings.LastIndex(string(stat), ")")
-	const state, parent, sigignore = 0, 1, 30 // Source: proc_pid_stat(5), fields 3, 4 and 33
+	// Source: proc_pid_stat(5), fields 3, 4, 9, 14, 33 and 34
+	const state, parent, flags, utime, sigignore, sigcatch = 0, 1, 6, 11, 30, 31
+	const forkNoExec = 0x40 // Source: PF_FORKNOEXEC in include/linux/sched.h
 	fields := strings.Fields(string(stat[end+1:]))
-	if start < 0 || end < start || len(fields) <= sigignore {
+	if start < 0 || end < start || len(fields) <= sigcatch {
 		return p, false
 	}
 	p.pid, _ = strconv.Atoi(id)
 	p.ignored, _ = strconv.ParseUint(fields[sigignore], 10, 64)
+	ticks, _ := strconv.Atoi(fields[utime]) // Ten are 100 ms. A worker that has run for longer has its own handlers.
+	if f, _ := strconv.ParseUint(fields[flags], 10, 64); f&forkNoExec != 0 && ticks < 10 {
+		p.inherited, _ = strconv.ParseUint(fields[sigcatch], 10, 64)
+	}
+	p.running = fields[state] == "R" || fields[state] == "D"
 	p.parent, err = strconv.Atoi(fields[parent])
 	p.name, p.dead = string(stat[start+1:end]), fields[state] == "Z" || fields[state] == "X"
 	return p, err == nil

@@ -141,6 +141,7 @@ func (o options) execute(l lease, path string, signals <-chan os.Signal) (code i
 // supervise waits until nothing is left of a started command. It returns as execute does.
 func (o options) supervise(l lease, cmd *command, signals <-chan os.Signal, leftover func(string)) (code int, by syscall.Signal, err error) {
 	s := supervisor{lease: l, verb: o.verb(), margin: min(o.ttl/4, maxMargin), cmd: cmd, limit: o.timeout, leftover: leftover}
+	cmd.settleWithin = s.margin / 4              // KILL comes half a margin after TERM, and must not be late.
 	defer func() { _ = cmd.process.Release() }() // Its descriptor would stay open until a garbage collection.
 	passed := make(chan syscall.Signal)
 	r := relay{command: cmd, signals: signals, hangsUp: o.tty != nil && leadsSession()}

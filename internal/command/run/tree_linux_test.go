@@ -106,7 +106,9 @@ func zombies(pids []int) (n int) {
 func TestASignalToEveryProcessAsFromSystemdIsNotRepeated(t *testing.T) {
 	t.Parallel()
 	l := clitest.Listen(t)
-	const counter = `exec setsid perl -e 'open(F, ">&=9"); $SIG{TERM} = sub { $n++ }; $SIG{USR1} = sub { exit $n }; syswrite(F, "up\n"); sleep 1 while 1'`
+	// Perl runs pending handlers in the order of their numbers, so exiting in that of USR1 could hide a second TERM.
+	const counter = `exec setsid perl -e 'open(F, ">&=9"); $SIG{TERM} = sub { $n++; syswrite(F, "TERM\n") }; $SIG{USR1} = sub { $done = 1 };
+		syswrite(F, "up\n"); sleep 1 until $done; exit $n'`
 	p := begin(t, "run", redistest.Unique(t), l.Shell(counter))
 	require.Equal(t, "up", l.Next())
 	before := childrenOf(t, p.Process.Pid)
@@ -119,6 +121,7 @@ func TestASignalToEveryProcessAsFromSystemdIsNotRepeated(t *testing.T) {
 		require.NoError(t, syscall.Kill(pid, syscall.SIGTERM))
 	}
 	require.Eventually(t, func() bool { return zombies(before) == 2 }, soon, tick)
+	require.Equal(t, "TERM", l.Next()) // A second one would merge with it while it is pending.
 	p.Signal(syscall.SIGCONT)
 	awaitNewWitnesses(t, p, before)
 	// USR1 is passed on after TERM has been dealt with, unless it comes so soon that it shares TERM's witnesses.
@@ -226,13 +229,28 @@ func TestACleanUpDoesNotGetTheSignalThatStartedIt(t *testing.T) {
 
 func TestASignalMissesNoProcessThatIsJustStarting(t *testing.T) {
 	t.Parallel()
-	for range 5 {
-		l := clitest.Listen(t)
-		p := begin(t, "run", redistest.Unique(t), l.Shell(`trap 'exit 0' TERM; echo up >&9; for i in $(seq 500); do sleep 1000 & done; wait`))
-		require.Equal(t, "up", l.Next())
-		p.Signal(syscall.SIGTERM)
-		l.Over()
-		assert.Zero(t, p.End(), "the command has dealt with the signal")
+	// The parents have no handler by then. One that has may fork once more after the signal, which counts as its clean-up.
+	for name, script := range map[string]string{
+		"a fork in progress": `echo up >&9; for i in $(seq 500); do sleep 1000 & done; wait`,
+		"a child that has yet to drop a handler": `exec perl -e 'sub now { open(U, "/proc/uptime"); 0 + <U> }
+			$SIG{TERM} = sub {};
+			$child = fork;
+			unless ($child) { $end = now() + 0.12; 1 while now() < $end }
+			$SIG{TERM} = "DEFAULT";
+			if ($child) { open(F, ">&=9"); syswrite(F, "up\n") }
+			sleep 1000'`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for range 5 {
+				l := clitest.Listen(t)
+				p := begin(t, "run", redistest.Unique(t), l.Shell(script))
+				require.Equal(t, "up", l.Next())
+				p.Signal(syscall.SIGTERM)
+				l.Over()
+				assert.Equal(t, 128+int(syscall.SIGTERM), p.End())
+			}
+		})
 	}
 }
 
