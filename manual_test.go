@@ -66,6 +66,6 @@ func TestTheOverviewOfGuardListsEveryFunctionAndType(t *testing.T) {
 	names := regexp.MustCompile(`(?m)^ *(?:func|type) (\w+)`).FindAllStringSubmatch(string(index), -1)
 	require.NotEmpty(t, names)
 	for _, name := range names {
-		assert.True(t, strings.Contains(string(overview), "["+name[1]+"]"), "guard/doc.go does not mention %s", name[1])
+		assert.Contains(t, string(overview), "["+name[1]+"]")
 	}
 }
