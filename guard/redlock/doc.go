@@ -19,9 +19,9 @@
 //   - A cool-down or a result survives as long as a majority has it. Nodes of redisstore and
 //     memstore get it back from the first call for its name after their restart grace.
 //   - The reservation of a running [guard.OncePer] is on every node that answers in time before
-//     the job begins. It is repaired by its runner's renewals, so not after the runner has died.
+//     its work begins. It is repaired by its runner's renewals, so not after the runner has died.
 //     The runner relies on it for redisstore.MaxTTL at a time: a longer outage of the majority
-//     cancels the job.
+//     cancels the work.
 //
 // So a rolling restart of nodes without persistence loses what nobody reads between the restarts.
 // Give the nodes an append-only file if that matters.

@@ -5,7 +5,7 @@ const readme = "../../internal/bench/README.md"
 
 const introduction = `# Benchmark
 
-This page compares holdfast with other Go lock libraries and with hand-written locks, measured side by side in one run. The goals are
+This page compares holdfast with other Go lock libraries and with minimal locks, measured side by side in one run. The goals are
 the project's own ambitions for speed and cost, not tests: "missed" means that a figure falls short of one, not that a test fails.
 `
 

@@ -125,3 +125,21 @@ func TestJobWarnsOfALineThatLinuxReadsDifferently(t *testing.T) {
 	assert.Zero(t, p.End())
 	assert.Regexp(t, `^holdfast: WARN the cron of Linux .* OR .* AND .*\n$`, p.Err.String())
 }
+
+// An exit code may mean anything, so that of an inner holdfast does not count as an interruption.
+func TestOnlyRetryRepeatsAChildThatExitsLikeAnInnerRun(t *testing.T) {
+	for script, code := range map[string]int{"exit 69": 69, "exit 79": 79} {
+		script = `[ "$HOLDFAST_ATTEMPT" = 2 ] || ` + script
+		t.Run("by default", func(t *testing.T) {
+			f := newFleet(t)
+			assert.Equal(t, code, f.shell(script, f.once()...).End())
+			assert.Zero(t, f.shell(script, f.once()...).End())
+			assert.Equal(t, job.Failed, f.status().State)
+		})
+		t.Run("with a retry", func(t *testing.T) {
+			f := newFleet(t)
+			assert.Zero(t, f.shell(script, f.once("--retry=1", "--retry-delay=100ms")...).End())
+			assert.Equal(t, job.Succeeded, f.status().State)
+		})
+	}
+}

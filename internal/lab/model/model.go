@@ -8,7 +8,7 @@
 //	mark     the key that remembers the last token, and when it may expire
 //	keep     a lease that outlasts its work, and is used again without a request
 //
-// The models are written by hand, next to the code and not from it. A change of
+// The models are written next to the code and not from it. A change of
 // the protocol starts here. What a model leaves out is said in its package.
 package model
 

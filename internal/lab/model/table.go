@@ -13,7 +13,7 @@ import (
 // tableHead precedes the rows. Its legend consists of lists, because ReadTable would take the rows of a table for results.
 const tableHead = `# Model results
 
-Each row is an exhaustive search of a small model of one of holdfast's protocols. The models are written by hand, separately from the
+Each row is an exhaustive search of a small model of one of holdfast's protocols. The models are written separately from the
 code. "Holds" means that no reachable state within the bounds breaks a rule. **A row that is expected to violate a rule is broken on
 purpose:** it changes the protocol, or drops an assumption such as the restart grace, to show that the search finds the resulting bug.
 A row is a failure only if its verdict differs from the expected one, and that verdict is then printed in bold.
