@@ -30,6 +30,9 @@
 // takes over until the next due time, except after a lost lock. A deadline of the context is not an orderly
 // stop, so it counts as an interruption.
 //
+// While a due time waits behind an earlier run, replicas try the lock more often as the next due time comes
+// closer, down to every 250 ms. If the lock is still held at the last try, the one that waited is [Missed].
+//
 // If the answer to the save of an outcome is lost, [Run] reports the outcome to observers once it finds it
 // in the record. [RunDue], [Repeat] and [RunNow] return an error instead.
 //

@@ -105,7 +105,7 @@ func (r *replica) runUntil(ctx context.Context, target time.Time) (ran bool, run
 		case time.Since(progress) >= limit:
 			return ran, joined(runErr, res.err)
 		}
-		poll = r.pollAfter(poll, res.err)
+		poll = r.pollAfter(poll, res)
 		pause = poll
 	}
 }

@@ -218,11 +218,11 @@ func (r *replica) lock(ctx context.Context, seen record) result {
 }
 
 // pollAfter returns the pause after an incomplete look, given the previous pause.
-func (r *replica) pollAfter(previous time.Duration, err error) time.Duration {
+func (r *replica) pollAfter(previous time.Duration, res result) time.Duration {
 	pause := min(max(2*previous, minPoll), maxPoll)
-	if held, ok := errors.AsType[*guard.HeldError](err); ok {
+	if held, ok := errors.AsType[*guard.HeldError](res.err); ok {
 		pause = min(pause, max(held.RetryIn+time.Millisecond, minPoll))
-	} else if errors.Is(err, errFuture) {
+	} else if errors.Is(res.err, errFuture) {
 		pause = time.Minute
 	} else {
 		pause = min(pause, time.Second) // Package guard has already paced its own attempts.
@@ -230,6 +230,10 @@ func (r *replica) pollAfter(previous time.Duration, err error) time.Duration {
 	now := r.clock.now()
 	if next := r.calendar.next(now); !next.IsZero() && !r.from.IsZero() {
 		pause = min(pause, next.Sub(now))
+		// A due time that waits for the lock would be missed at next, so the checks get closer before that.
+		if last := res.record.Last().Due; errors.Is(res.err, guard.ErrHeld) && !last.IsZero() && reached(r.calendar.next(last), now) {
+			pause = min(pause, max(next.Sub(now)/2, minPoll))
+		}
 	}
 	return pause
 }

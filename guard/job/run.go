@@ -99,7 +99,7 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 		w.poll = max(w.poll, (settle+backlog())/2) // pollAfter doubles it.
 	}
 	if res.err != nil {
-		w.poll = w.pollAfter(w.poll, res.err)
+		w.poll = w.pollAfter(w.poll, res)
 		return w.poll, nil //nolint:nilerr // Waiting can cure this error.
 	}
 	now := w.clock.now()
