@@ -88,3 +88,19 @@ func TestAnOutageThatEndsWellIsALineForAllLeases(t *testing.T) {
 		}
 	})
 }
+
+func TestAStandbyThatIsShutDownLogsNoWarning(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var out bytes.Buffer
+		store := newFaults()
+		g := newGuard(t, store, guard.Observe(guard.Log(slog.New(slog.NewTextHandler(&out, nil)))))
+		rival(t, store, "a", time.Minute)
+		done := make(chan error)
+		go func() { done <- guard.Lead(t.Context(), g.Name("a"), nothing) }()
+		time.Sleep(time.Second)
+		require.NoError(t, g.Shutdown(t.Context()))
+		require.ErrorIs(t, <-done, guard.ErrClosed)
+		assert.Contains(t, out.String(), `level=INFO msg="lock not acquired" lock=a`)
+		assert.NotContains(t, out.String(), "level=WARN")
+	})
+}
