@@ -65,6 +65,8 @@ func Backend(t *testing.T, c BackendConfig) {
 		}
 	})
 	t.Run("contract", func(t *testing.T) { Run(t, config) })
+	// Verbs opens about a hundred stores, and each lists all items in its first sweep. Renewals would wait for those reads.
+	keys.clean(t, janitor)
 	t.Run("verbs", func(t *testing.T) { Verbs(t, config) })
 	t.Run("fleet", func(t *testing.T) { Fleet(t, time.Second, func(t *testing.T) guard.Store { return open(t, c.New(t)) }) })
 }
@@ -119,5 +121,6 @@ func (k *keySpace) clean(t *testing.T, b casstore.Backend) {
 			t.Logf("keys of the suite stay on the server: %v", err)
 			return
 		}
+		delete(k.used, key)
 	}
 }

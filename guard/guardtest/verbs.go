@@ -14,6 +14,10 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 )
 
+// startInterval separates the starts of concurrent tests. They open about a hundred stores, whose connections and
+// first requests would otherwise come in one burst and delay the renewals of short leases.
+const startInterval = 100 * time.Millisecond
+
 // Verbs tests a store through the functions of package guard, as several processes call them. For
 // each kind of work a holder dies. Tests of what the store does not offer are skipped.
 //
@@ -61,6 +65,7 @@ func Verbs(t *testing.T, c Config) {
 		}
 		if c.Bubble == nil {
 			tests.Go(func() { t.Run(tc.name, test) })
+			time.Sleep(startInterval)
 		} else {
 			t.Run(tc.name, func(t *testing.T) { c.Bubble(t, test) })
 		}
@@ -92,7 +97,9 @@ func (s scenario) holds() {
 	lock, err := guard.Acquire(s.ctx, s.replica(guard.TTL(shortTTL)).lock)
 	require.NoError(s, err)
 	s.outlast(shortTTL)
-	assert.False(s, s.try(other.lock), "two hold one name")
+	free := s.try(other.lock)
+	require.NoError(s, context.Cause(lock.Context()), "the holder has lost its lease")
+	assert.False(s, free, "two hold one name")
 	assert.NoError(s, lock.Extend(s.ctx))
 	require.NoError(s, lock.Release())
 	s.becomesFree(other.lock)

@@ -2,9 +2,14 @@ package zkstore_test
 
 import (
 	"flag"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard/casstore"
 	"github.com/holdfast-go/holdfast/guard/guardtest"
@@ -18,9 +23,18 @@ var ensemble = flag.Bool("ensemble", false, "also run the tests that need three 
 func testBackend(t *testing.T, addresses ...string) {
 	root := newRoot(t, connect(t, addresses...), open)
 	var clients atomic.Int64
+	var firstVerb sync.Once
 	guardtest.Backend(t, guardtest.BackendConfig{
 		New: func(t *testing.T) casstore.Backend {
-			return zkstore.NewBackend(connect(t, addresses[int(clients.Add(1))%len(addresses)]), root, open)
+			backend := zkstore.NewBackend(connect(t, addresses[int(clients.Add(1))%len(addresses)]), root, open)
+			if strings.Contains(t.Name(), "/verbs/") {
+				firstVerb.Do(func() {
+					items, _, err := backend.List(t.Context(), "")
+					require.NoError(t, err)
+					assert.Empty(t, items, "each store of the verbs would sweep the items that earlier tests have left")
+				})
+			}
+			return backend
 		},
 		Skew: zkstore.DefaultSkew, Late: 2 * time.Second,
 	})
