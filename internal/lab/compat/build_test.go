@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -36,6 +37,12 @@ func releases(t *testing.T) (list []version) {
 	}
 	require.NotEmpty(t, list)
 	return list
+}
+
+// releasesAfter returns the releases that are newer than first.
+func releasesAfter(t *testing.T, first version) []version {
+	all := releases(t)
+	return all[slices.Index(all, first)+1:]
 }
 
 func run(t *testing.T, program string, args ...string) {

@@ -19,7 +19,7 @@ import (
 
 const firstKubernetes version = "721cc7e"
 
-func TestKubernetesIsSharedWithItsFirstRelease(t *testing.T) {
+func TestKubernetesIsSharedWithReleases(t *testing.T) {
 	server := kubeserver.Use(t)
 	target, err := url.Parse(server.URL)
 	require.NoError(t, err)
@@ -29,6 +29,9 @@ func TestKubernetesIsSharedWithItsFirstRelease(t *testing.T) {
 	t.Cleanup(front.Close)
 	s := store{"kubernetes", front.URL}
 	// The other scenarios need a queue.
-	mix(t, s, firstKubernetes, slices.Concat(exclusion, jobs, []scenario{{"remembered value expires", expires(protocol.Remember)}}))
+	scenarios := slices.Concat(exclusion, jobs, []scenario{{"remembered value expires", expires(protocol.Remember)}})
+	for _, old := range append(releasesAfter(t, firstKubernetes), firstKubernetes) {
+		t.Run(string(old), func(t *testing.T) { mix(t, s, old, scenarios) })
+	}
 	t.Run("freezes and kills", func(t *testing.T) { countUnderFaults(t, s, firstKubernetes, current) })
 }

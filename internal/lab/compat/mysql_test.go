@@ -15,8 +15,19 @@ import (
 // firstMySQL is the release whose table has no inbox.
 const firstMySQL version = "721cc7e"
 
+var onMySQL = slices.Concat(everyStore, []scenario{{"semaphore", semaphore}, {"shared lock", sharedLock}})
+
+func TestMySQLIsSharedWithLaterReleases(t *testing.T) {
+	for _, old := range releasesAfter(t, firstMySQL) {
+		t.Run(string(old), func(t *testing.T) {
+			s := store{"mysql", mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync).DSN()}
+			newPair(t).startReplica(s, old).call(migrate)
+			mix(t, s, old, onMySQL)
+		})
+	}
+}
+
 func TestMySQLIsSharedWithItsFirstRelease(t *testing.T) {
-	scenarios := slices.Concat(everyStore, []scenario{{"semaphore", semaphore}, {"shared lock", sharedLock}})
 	current.replicaBinary(t) // Parallel tests must not build them.
 	firstMySQL.replicaBinary(t)
 	for _, flavor := range []mysqlserver.Flavor{mysqlserver.MariaDB, mysqlserver.MySQL} {
@@ -31,7 +42,7 @@ func TestMySQLIsSharedWithItsFirstRelease(t *testing.T) {
 					for _, v := range step.schemas {
 						newPair(t).startReplica(s, v).call(migrate)
 					}
-					mix(t, s, firstMySQL, scenarios)
+					mix(t, s, firstMySQL, onMySQL)
 					t.Run("freezes and kills", func(t *testing.T) { countUnderFaults(t, s, firstMySQL, current) })
 				})
 			}
