@@ -37,8 +37,11 @@ type call struct {
 
 	has      bool // it has its lease, and somebody to give it back
 	returned bool // the work has returned
+	finished bool // It has returned nil.
 	counted  bool // in core.busy
 	atOnce   bool // refused without a wait, or with a short one that it did not ask for
+
+	progressed atomic.Bool // A call inside the work has acquired its lock.
 
 	// Guard.mu
 	begun    bool // the work may have begun
@@ -189,16 +192,28 @@ func (c *call) await() error {
 // over returns the error of a call whose wait is over. last is the store's last answer, or nil.
 func (c *call) over(last error) error {
 	if last == nil && !errors.Is(c.ctx.Err(), context.Canceled) {
-		last = c.guard.outage(c.name, c.began, nil)
-		if o := c.guard.renewer.Overload(); o != nil { // Its request was queued behind the renewals.
-			last = &overloadError{c.name, o}
-		}
+		last = c.noAnswer()
+	} else {
+		last = c.told(last)
 	}
-	last = c.told(last)
 	if c.ctx.Err() != nil {
 		return ended(c.ctx, c.name, last)
 	}
 	return last
+}
+
+// noAnswer returns what a call reports about the store if its time ran out before any answer. That is nil
+// if the caller's deadline may merely have ended during an ordinary round trip. Guard.mu is held.
+func (c *call) noAnswer() error {
+	g := c.guard
+	if o := g.renewer.Overload(); o != nil { // Its request was queued behind the renewals.
+		return c.told(&overloadError{c.name, o})
+	}
+	proven := g.provesOutage(c.ctx, c.line.owedSince(), silentFor)
+	if !proven && c.ctx.Err() != nil {
+		return nil
+	}
+	return &outageError{name: c.name, address: g.address, took: time.Since(c.began), unproven: !proven}
 }
 
 func (c *call) wake() {

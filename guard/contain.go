@@ -22,14 +22,14 @@ func (s contained) Unwrap() Store { return s.Store }
 func (s contained) Acquire(ctx context.Context, r Request) (l Lease, err error) {
 	defer recovered(&err)
 	l, err = s.Store.Acquire(ctx, r)
-	return l, withoutCause(ctx, err)
+	return l, withoutCause(ctx, atDeadline(ctx, err))
 }
 
 // Renew implements [Store].
 func (s contained) Renew(ctx context.Context, old Lease) (l Lease, err error) {
 	defer recovered(&err)
 	l, err = s.Store.Renew(ctx, old)
-	return l, withoutCause(ctx, err)
+	return l, withoutCause(ctx, atDeadline(ctx, err))
 }
 
 // Release implements [Store].

@@ -18,7 +18,8 @@ type core struct {
 	identity             any    // equal for cores that share a store
 	renewer              renew.Renewer
 	acquiring, releasing renew.Gate
-	latency              atomic.Int64    // of the last acquisition that the store answered, in ns
+	latency              atomic.Int64 // of the last acquisition that the store answered, in ns
+	unanswered           unanswered
 	hasSaved             atomic.Bool     // The Saver has accepted a lease, so no layer hides leases from it.
 	closed               <-chan struct{} // since Close or Shutdown was called
 	end                  context.CancelFunc

@@ -50,10 +50,19 @@ func (g *Guard) describe(name string, at time.Time) Call {
 
 // ReportEnd passes the result of a verb for n on to the work that ctx belongs to, for [Cause]. [Do]
 // does that itself, so only a verb that makes several calls, or may fail before the first, needs it.
-// A nil error says that the work was done, so a verb that has skipped it reports nothing.
+// A nil error says that the work was done, and clears what the verb's calls for n have left. An error that
+// does not come from the locks clears their outages, so a verb that has skipped the work reports [ErrHeld].
 func ReportEnd(ctx context.Context, n Name, err error) {
-	if n.check() == nil {
-		n.noteInner(ctx, "ReportEnd", time.Now(), err)
+	if n.check() != nil {
+		return
+	}
+	now := time.Now()
+	n.noteInner(ctx, "ReportEnd", now, err)
+	if cutShort(err) {
+		return
+	}
+	for _, verb := range []string{"", "Load", "Save", "Holder"} {
+		n.noteInner(ctx, verb, now, err)
 	}
 }
 

@@ -46,6 +46,7 @@ func acquire(ctx context.Context, n Name, wait time.Duration, p *plan) (*call, e
 	if d := c.guard.policy.maxHold; d > 0 {
 		c.limitHold(d)
 	}
+	c.noteGrant()
 	c.tellGranted()
 	c.has = true
 	return c, nil
@@ -134,6 +135,7 @@ func (g *core) admit(ctx context.Context, r *Request, sent time.Time) (l Lease, 
 	if err == nil || errors.Is(err, ErrHeld) {
 		trip = max(time.Since(sent), 1)
 		g.latency.Store(int64(trip))
+		g.unanswered.reset()
 	}
 	if err == nil && g.renewer.Overload() != nil { // The request was sent before the overload showed.
 		g.mu.Lock()
@@ -148,7 +150,7 @@ func (g *core) admit(ctx context.Context, r *Request, sent time.Time) (l Lease, 
 func (c *call) run(fn func(context.Context) error) (err error) {
 	defer func() { err = c.finish(err) }()
 	err = fn((*work)(c))
-	c.returned = true
+	c.returned, c.finished = true, err == nil
 	return err
 }
 

@@ -19,7 +19,7 @@ func (g *core) insist(ctx context.Context, name string, request func(context.Con
 		attempt, cancel := context.WithTimeout(ctx, min(limit, answerIn, time.Until(end)))
 		err := func() (err error) {
 			defer recovered(&err)
-			return request(attempt)
+			return atDeadline(attempt, request(attempt))
 		}()
 		silent := err != nil && cutOff(attempt, err)
 		cancel()
@@ -29,13 +29,14 @@ func (g *core) insist(ctx context.Context, name string, request func(context.Con
 			limit *= 2
 			last = moreTelling(last, g.outage(name, began, nil))
 		case !curable(err):
+			g.unanswered.reset()
 			return err
 		default:
 			last = moreTelling(last, err)
 			pause(ctx, min(rest, time.Until(end)))
 		}
 	}
-	if last != nil || errors.Is(ctx.Err(), context.DeadlineExceeded) && time.Since(began) >= tryLimit {
+	if last != nil || errors.Is(ctx.Err(), context.DeadlineExceeded) && g.provesOutage(ctx, began, tryLimit) {
 		last = g.outage(name, began, last)
 	}
 	return ended(ctx, name, last)

@@ -3,6 +3,7 @@ package guard
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"sync"
 	"time"
@@ -36,9 +37,12 @@ type trouble struct {
 type innerKey struct {
 	store      any
 	verb, name string // The verb keeps a successful read from clearing a failed write or lock.
+	outage     bool   // Any answer clears an outage, so it must not replace the loss of the same lock.
 }
 
-func (g *core) keyOf(verb, name string) innerKey { return innerKey{g.identity, verb, name} }
+func (g *core) keyOf(verb, name string) innerKey {
+	return innerKey{store: g.identity, verb: verb, name: name}
+}
 
 // maxInner bounds the keys that a call remembers, since a leader may work for months.
 const maxInner = 1024
@@ -57,6 +61,7 @@ func (c *call) remember(key innerKey, t trouble) {
 	if c == nil {
 		return
 	}
+	key.outage = errors.Is(t.err, ErrUnavailable) && !errors.Is(t.err, ErrLost)
 	n := c.ensureNest()
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -64,7 +69,7 @@ func (c *call) remember(key innerKey, t trouble) {
 		key = innerKey{}
 	}
 	old := n.troubles[key]
-	if old.err != nil && overran(t.err) != nil { // A retry that fails makes up for nothing.
+	if old.err != nil && fromOwnLimit(t.err) { // A retry that fails makes up for nothing.
 		t.err = old.err
 	}
 	if !t.at.Before(old.at) {
@@ -104,6 +109,17 @@ func (c *call) outerRefusal() error {
 // makeUp clears a trouble inside c's work and all work around it, since a call has succeeded that
 // began afterwards, or is the troubled one itself. c and by may be nil.
 func (c *call) makeUp(key innerKey, began time.Time, by *call) {
+	c.clearTrouble(key, began, by)
+	c.clearOutage(key, began, by)
+}
+
+// clearOutage is makeUp for a call that the store has answered, whatever becomes of its work.
+func (c *call) clearOutage(key innerKey, began time.Time, by *call) {
+	key.outage = true
+	c.clearTrouble(key, began, by)
+}
+
+func (c *call) clearTrouble(key innerKey, began time.Time, by *call) {
 	for ; c != nil; c = c.outer {
 		if n := c.nest.Load(); n != nil {
 			n.mu.Lock()
@@ -126,20 +142,20 @@ func (c *call) troubles() map[innerKey]trouble {
 	return maps.Clone(n.troubles)
 }
 
-// innerCause returns the error of the earliest trouble, or nil. It returns a MaxHold only if there is
-// no other trouble. c may be nil.
+// innerCause returns the error of the earliest trouble, or nil. It returns that of the program's own
+// limit only if there is no other trouble. c may be nil.
 func (c *call) innerCause() error {
-	var first, maxHold trouble
+	var first, ownLimit trouble
 	for _, t := range c.troubles() {
 		earliest := &first
-		if overran(t.err) != nil {
-			earliest = &maxHold
+		if fromOwnLimit(t.err) {
+			earliest = &ownLimit
 		}
 		if earliest.err == nil || t.at.Before(earliest.at) {
 			*earliest = t
 		}
 	}
-	return cmp.Or(first.err, c.outerRefusal(), maxHold.err)
+	return cmp.Or(first.err, c.outerRefusal(), ownLimit.err)
 }
 
 // passOn hands the troubles inside c's work to the work around it, and reports whether there are any.
@@ -160,14 +176,38 @@ func (c *call) noteTrouble(err error) {
 	c.outer.remember(c.guard.keyOf("", c.name), trouble{err, time.Now(), c})
 }
 
-// noteEnd passes the end of c on to the work around it. Work that returns nil has coped with the
-// troubles inside it.
+// noteGrant tells the work around c that c has its lock.
+func (c *call) noteGrant() {
+	c.outer.clearOutage(c.guard.keyOf("", c.name), c.began, c)
+	for outer := c.outer; outer != nil && !outer.progressed.Load(); outer = outer.outer {
+		outer.progressed.Store(true)
+	}
+}
+
+// noteEnd passes the end of c on to the work around it. Work that returns nil or declares a failure has
+// coped with the troubles inside it.
 func (c *call) noteEnd(err error) {
+	if c.outer == nil {
+		return
+	}
+	key := c.guard.keyOf("", c.name)
 	switch noted := c.begun && c.lost != nil; { // A loss is noted when it happens.
-	case c.outer == nil:
 	case err == nil && c.returned: // A panic leaves no error.
-		c.outer.makeUp(c.guard.keyOf("", c.name), c.began, c)
+		c.outer.makeUp(key, c.began, c)
+	case !c.begun && isAnswer(c.ctx, c.name, err):
+		c.outer.clearOutage(key, c.began, c)
+	case declaredFailure(err) && c.ctx.Err() == nil:
 	case !c.passOn() && !noted && cutShort(err):
 		c.noteTrouble(err)
 	}
+}
+
+// isAnswer reports whether a call for name that ended with err has reached the store.
+func isAnswer(ctx context.Context, name string, err error) bool {
+	defer func() { _ = recover() }() // See cutShort.
+	if cutShort(err) || errors.Is(err, ErrNested) {
+		return false
+	}
+	held, isHeld := errors.AsType[*HeldError](err)
+	return ctx.Err() == nil || isHeld && held.Name == name
 }

@@ -12,6 +12,7 @@ type outageError struct {
 	name, address string
 	took          time.Duration
 	cause         error // the most telling one; nil if the store was silent throughout
+	unproven      bool  // The call's wait limit ended sooner than a healthy store has to answer.
 }
 
 func (e *outageError) Error() string {
@@ -39,7 +40,7 @@ func (g *core) outage(name string, since time.Time, cause error) error {
 	if cause != nil && took < tryLimit {
 		return cause
 	}
-	return &outageError{name, g.address, took, cause}
+	return &outageError{name: name, address: g.address, took: took, cause: cause}
 }
 
 // moreTelling chooses which of two failures to report. A timeout says less than any other.

@@ -118,9 +118,12 @@ func (c *call) endWrite(stored Version) bool {
 // noteInner tells the work that ctx belongs to how a verb's request about n has ended. The verb is empty
 // for the lock itself.
 func (n Name) noteInner(ctx context.Context, verb string, began time.Time, err error) {
-	if key := n.guard.keyOf(verb, n.name); err == nil {
-		enclosing(ctx).makeUp(key, began, nil)
-	} else if cutShort(err) {
-		enclosing(ctx).remember(key, trouble{err: err, at: time.Now()})
+	switch c, key := enclosing(ctx), n.guard.keyOf(verb, n.name); {
+	case err == nil:
+		c.makeUp(key, began, nil)
+	case cutShort(err):
+		c.remember(key, trouble{err: err, at: time.Now()})
+	case isAnswer(ctx, n.name, err):
+		c.clearOutage(key, began, nil)
 	}
 }

@@ -1,7 +1,9 @@
 package guard
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -44,6 +46,9 @@ func (l *line) askTogether(ctx context.Context, requests []Request) {
 	// once, so the limit for silence grows with the time that the answers have taken.
 	sent, silence := time.Now(), time.AfterFunc(answerIn, cancel)
 	defer silence.Stop()
+	l.core.mu.Lock()
+	l.inquiry.silent = cmp.Or(l.inquiry.silent, sent)
+	l.core.mu.Unlock()
 	var all sync.WaitGroup
 	granted := 0
 	for _, r := range requests {
@@ -53,6 +58,9 @@ func (l *line) askTogether(ctx context.Context, requests []Request) {
 			l.core.mu.Lock()
 			defer l.core.mu.Unlock()
 			silence.Reset(min(tryLimit/2+4*time.Since(sent), answerIn))
+			if err == nil || errors.Is(err, ErrHeld) {
+				l.inquiry.silent = time.Now() // The store has answered, and owes only the rest.
+			}
 			switch {
 			case err == nil && l.admitFirst(r, grant{lease: lease, term: renew.Term{Asked: asked, Until: lease.Until}}):
 				granted++

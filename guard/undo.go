@@ -105,6 +105,7 @@ func (g *core) hurries() bool { return g.stage >= hurrying && g.undoing < 256 }
 // noteLocked takes the final answer to a release. Close needs to know that the store still answers,
 // and which releases have failed for good, as on a client that was closed.
 func (g *core) noteLocked(l *Lease, err error) {
+	g.unanswered.reset()
 	if g.stage != serving {
 		g.answered = time.Now()
 	}

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/cenkalti/backoff/v4"
+
 	"github.com/holdfast-go/holdfast/fence"
 )
 
@@ -24,9 +26,12 @@ const (
 // A nil error is a success. With any other, the work was interrupted if ctx has ended, or if a lost
 // lock, an unreachable store or a closed Guard has cut short the work or a call inside it. The
 // latter is known from [Cause], so it does not matter how the work wraps or replaces that error.
-// Everything else is a failure, including a lock that somebody else holds. Work that reaches its
-// [MaxHold] has failed whatever happened inside it, and for the work around it that is an error like
-// any other.
+// Work that has handled such a call says so with retry.Permanent: an error with that mark is a failure,
+// unless ctx has ended or it wraps [ErrLost], [ErrUnavailable], [ErrClosed] or fence.ErrStale.
+//
+// Everything else is a failure, including a lock that somebody else holds, and a time limit that ends
+// during an ordinary round trip; see ErrUnavailable. Work that reaches its [MaxHold] has failed whatever
+// happened inside it, and for the work around it that is an error like any other.
 func Classify(ctx context.Context, err error) Verdict {
 	if err == nil {
 		return Succeeded
@@ -34,14 +39,35 @@ func Classify(ctx context.Context, err error) Verdict {
 	switch c, why := enclosing(ctx), endOf(ctx); {
 	case c.reachedMaxHold(why):
 		return Failed
-	case why != nil || interrupts(err) || interrupts(c.innerCause()):
+	case why != nil, interrupts(err):
+		return Interrupted
+	case declaredFailure(err):
+		return Failed
+	case interrupts(c.innerCause()):
 		return Interrupted
 	}
 	return Failed
 }
 
-// interrupts reports whether err comes from the locks, and not from a MaxHold.
-func interrupts(err error) bool { return cutShort(err) && overran(err) == nil }
+// interrupts reports whether err comes from the locks, and not from a limit that the program has set.
+func interrupts(err error) bool { return cutShort(err) && !fromOwnLimit(err) }
+
+// fromOwnLimit reports whether err is that of a MaxHold, or of a wait limit that was too short to show
+// an outage.
+func fromOwnLimit(err error) bool {
+	if errors.Is(err, ErrLost) {
+		return overran(err) != nil
+	}
+	outage, is := errors.AsType[*outageError](err)
+	return is && outage.unproven
+}
+
+// declaredFailure reports whether the work has marked an error of its own with retry.Permanent.
+func declaredFailure(err error) bool {
+	defer func() { _ = recover() }() // See cutShort.
+	_, marked := errors.AsType[*backoff.PermanentError](err)
+	return marked && !cutShort(err)
+}
 
 // overran returns the loss by MaxHold that err is about, or nil.
 func overran(err error) *LostError {
@@ -60,14 +86,15 @@ func (c *call) reachedMaxHold(cause error) bool {
 
 // Cause returns why the work that got ctx may be unfinished, or nil. That is context.Cause if ctx
 // has ended. Otherwise it is the error of a call inside the work that lost its lock, could not reach
-// the store or met a closed Guard, unless a later call for the same name has succeeded. Beyond 1,024
-// such names at a time the cause stays until the work ends, as does the refusal of a fencing token,
-// which also interrupts all other work under that lock.
+// the store or met a closed Guard. A later call for the same name clears an outage as soon as the store
+// answers it, even with a refusal, and clears the other causes if it succeeds. Beyond 1,024 such calls at a
+// time the cause stays until the work ends, as does the refusal of a fencing token, which also interrupts
+// all other work under that lock.
 //
 // Only calls that get the work's context count, and only one of the same kind clears the cause: a read
-// clears that of a read, and a lock that of a lock. An inner call whose function returns nil or reaches
-// [MaxHold] passes on nothing that happened inside it. [Acquire] and [Guard.Track] do not learn the work's
-// result, so they pass everything on.
+// clears that of a read, and a lock that of a lock. An inner call passes on nothing that happened inside
+// it if its function returns nil, fails with retry.Permanent or reaches [MaxHold]. [Acquire] and
+// [Guard.Track] do not learn the work's result, so they pass everything on.
 func Cause(ctx context.Context) error {
 	if err := endOf(ctx); err != nil {
 		return err

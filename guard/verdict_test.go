@@ -80,7 +80,7 @@ func TestClassifyKnowsOfInnerCallsWhoseErrorsAreHidden(t *testing.T) {
 		{"an outage and a retry that fails", func(ctx context.Context, s scene) {
 			s.refused(ctx, "a")
 			_ = guard.Do(ctx, s.Name("a"), func(context.Context) error { return errWork })
-		}, guard.Interrupted},
+		}, guard.Failed},
 		{"an outage and its name in another store", func(ctx context.Context, s scene) {
 			s.refused(ctx, "a")
 			_ = guard.Do(ctx, newGuard(t, memstore.New()).Name("a"), nothing)
@@ -112,11 +112,11 @@ func TestClassifyKnowsOfInnerCallsWhoseErrorsAreHidden(t *testing.T) {
 			defer func() { _ = recover() }()
 			s.refused(ctx, "a")
 			_ = guard.All(ctx, []guard.Name{s.Name("a"), s.Name("b")}, func(context.Context) error { panic("a bug") })
-		}, guard.Interrupted},
+		}, guard.Failed},
 		{"an outage and a retry that reaches MaxHold", func(ctx context.Context, s scene) {
 			s.refused(ctx, "a")
 			_ = guard.Do(ctx, s.With(guard.MaxHold(time.Second)).Name("a"), untilDone)
-		}, guard.Interrupted},
+		}, guard.Failed},
 		{"an outage in Extend", func(ctx context.Context, s scene) { s.extend(ctx, refuses) }, guard.Interrupted},
 		{"an outage in Extend and a retry", func(ctx context.Context, s scene) { s.extend(ctx, refuses, passes) }, guard.Failed},
 		{"an outage under Acquire", func(ctx context.Context, s scene) {

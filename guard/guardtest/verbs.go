@@ -55,6 +55,7 @@ func Verbs(t *testing.T, c Config) {
 		{"job.RunDue recognizes a living runner, and an operator pauses the job and repeats the run", scenario.operatesJob},
 		{"a job ends the cool-down of OncePer at its first due time", scenario.movesFromOncePer},
 		{"a job is repeated after Close, Shutdown and the loss of an inner lock", scenario.repeatsInterruptedJob},
+		{"a deadline that ends during a request is no outage", scenario.meetsDeadlines},
 		{"Shutdown lets running work take another lock", scenario.shutsDown},
 		{"MaxWaiters refuses no reader and no caller of a cached result", scenario.admitsABurst},
 	} {

@@ -144,8 +144,15 @@ func (r *replica) call(ctx context.Context, noted record, open runs.Open, overru
 
 // judge gathers the facts at the moment when the job's function has returned err.
 func (r *replica) judge(ctx context.Context, err error) outcome {
-	o := outcome{verdict: guard.Classify(ctx, err), err: err, stopped: r.stopped(), intact: ctx.Err() == nil, pause: min(r.about.TTL, patience)}
-	if cause := guard.Cause(ctx); err != nil && cause != nil && !errors.Is(err, cause) {
+	o := outcome{
+		verdict: guard.Classify(ctx, err), own: err, err: err,
+		stopped: r.stopped(), intact: ctx.Err() == nil, pause: min(r.about.TTL, patience),
+	}
+	endedByItself := err == nil || o.verdict == guard.Failed && o.intact
+	if endedByItself {
+		return o
+	}
+	if cause := guard.Cause(ctx); cause != nil && !errors.Is(err, cause) {
 		o.err = fmt.Errorf("%w: %w", cause, err)
 	}
 	return o

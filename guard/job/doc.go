@@ -27,8 +27,8 @@
 // While a run is in progress the others try the lock at least every 15 s, and an idle replica reads the
 // record every 5 minutes. If only a call inside the run was cut short, the repeat waits for one TTL, but at
 // most 30 s and never beyond the next due time. Once such calls have reached [MaxInterruptions], [Retry]
-// takes over until the next due time, except after a lost lock. A deadline of the context is not an orderly
-// stop, so it counts as an interruption.
+// takes over until the next due time. A deadline of the context is not an orderly stop, so it counts as an
+// interruption.
 //
 // While a due time waits behind an earlier run, replicas try the lock more often as the next due time comes
 // closer, down to every 250 ms. If the lock is still held at the last try, the one that waited is [Missed].

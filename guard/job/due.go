@@ -29,6 +29,8 @@ func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.C
 	defer func() {
 		if ran || err != nil {
 			guard.ReportEnd(ctx, n, err)
+		} else {
+			guard.ReportEnd(ctx, n, guard.ErrHeld) // The store has answered, but nothing was done.
 		}
 	}()
 	r, err := newScheduled(ctx, n, s, fn, opts)

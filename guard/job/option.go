@@ -45,6 +45,9 @@ func MaxInterruptions(n int) Option {
 // lock is free during the pauses. Retries end when the next due time comes. By default a failed run
 // is not repeated. The policy also takes over once calls inside the run, such as a second lock on an
 // unreachable store, have used up [MaxInterruptions].
+//
+// Only the error that the function returns decides. As under retry.Do, one that wraps guard.ErrLost is not
+// retried, so return an error of your own to retry after the guard.MaxHold of an inner lock.
 func Retry(policy retry.Policy) Option {
 	return func(o *options) error {
 		if policy == nil {

@@ -16,7 +16,8 @@ const defaultInterruptions = 3
 // outcome holds the facts about the end of an attempt.
 type outcome struct {
 	verdict guard.Verdict
-	err     error
+	own     error         // The function has returned it, and it alone decides about Retry.
+	err     error         // It is own, together with what has cut the run short.
 	stopped bool          // The replica is in an orderly stop.
 	intact  bool          // The run's own context has not ended, so an interruption came from a call inside it.
 	pause   time.Duration // That call's trouble is given this long to pass.
@@ -86,7 +87,7 @@ func (p policy) ended(r record, open runs.Open, o outcome, now time.Time) record
 		// Without a pause all attempts could be used up within milliseconds.
 		r.Job.Open.At, r.Job.Open.Repeat = earliest(now.Add(o.pause), p.calendar.next(run.Due)), true
 	case o.err != nil && o.intact:
-		r.Job.Open = p.retried(open, *run, o.err, now)
+		r.Job.Open = p.retried(open, *run, o.own, now)
 	default: // It has succeeded, or reached its own MaxHold.
 		r.Job.Open = runs.Open{}
 	}

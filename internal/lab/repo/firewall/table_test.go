@@ -30,10 +30,11 @@ var table = []row{
 	{"fence/redisfence", "guard fence" + goRedis, ""},
 	{"retry", backoff, "one set of schedules, from outside"},
 
-	{"guard", "guard/internal/... internal/advice internal/runs fence retry" + system, "closures know stores through Store alone; no client, no telemetry, no transport"},
+	{"guard", "guard/internal/... internal/advice internal/runs internal/scope fence retry" + backoff + system, "closures know stores through Store alone; no client, no telemetry, no transport"},
 	{"guard/internal/renew", system, "it knows no store and no line"},
 	{"guard/internal/jsonvalue", "", "it converts values and knows no lock"},
 	{"internal/runs", "fence", "a stored format that guard writes and the tools read"},
+	{"internal/scope", "", "it only defines context keys"},
 	{"internal/advice", "", "it words errors for Go programs and for the command"},
 	{"guard/internal/mirror", "fence", "it only defines an operation of redlock's nodes"},
 	{"guard/internal/storekit", "guard retry", "the rules of the contract; it knows no server"},
@@ -58,9 +59,9 @@ var table = []row{
 	{"guard/guardtest", "guard guard/casstore guard/internal/cas guard/internal/record guard/internal/storekit guard/job fence" + testify, "the one public package for test code"},
 
 	{"otelx", "guard fence" + telemetry, "the API only: choosing an SDK is the application's part"},
-	{"middleware/httpguard", "guard fence retry", "an HTTP service must not build gRPC"},
-	{"middleware/lockpage", "guard guard/job fence internal/runs github.com/robfig/cron/v3", "see httpguard"},
-	{"middleware/grpcguard", "guard fence" + gRPC, ""},
+	{"middleware/httpguard", "guard fence retry internal/scope", "an HTTP service must not build gRPC"},
+	{"middleware/lockpage", "guard guard/job fence internal/runs internal/scope github.com/robfig/cron/v3", "see httpguard"},
+	{"middleware/grpcguard", "guard fence internal/scope" + gRPC, ""},
 
 	{"internal/command/clitest", "internal/..." + goRedis + testify, "test code"},
 	{"internal/command/demo", "fence/... guard/... middleware/lockpage" + shipped + goRedis, "it shows the page"},

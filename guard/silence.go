@@ -1,0 +1,69 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// unanswered adds up how long callers have waited in vain since the store's last answer. Without the sum,
+// callers with short deadlines could never tell a frozen store from a healthy one.
+type unanswered struct {
+	total atomic.Int64 // in ns
+
+	mu      sync.Mutex
+	counted time.Time // Waits overlap, and the time up to here is already in total.
+}
+
+// add counts a wait, and returns the new sum.
+func (u *unanswered) add(from, until time.Time) time.Duration {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if from.Before(u.counted) {
+		from = u.counted
+	}
+	if until.After(from) {
+		u.counted = until
+		u.total.Add(int64(until.Sub(from)))
+	}
+	return time.Duration(u.total.Load())
+}
+
+// reset is called for each answer, so it writes only if it has to.
+func (u *unanswered) reset() {
+	if u.total.Load() != 0 {
+		u.total.Store(0)
+	}
+}
+
+// provesOutage notes that the caller with ctx gives up on an answer that the store has owed since a
+// time. It reports whether the store has been silent for as long as a healthy one would not be:
+// usual, or more on a slow link.
+func (g *core) provesOutage(ctx context.Context, since time.Time, usual time.Duration) bool {
+	until := time.Now()
+	if deadline, ok := ctx.Deadline(); ok && deadline.Before(until) {
+		until = deadline // On a busy machine the caller wakes up late, which is not the store's fault.
+	}
+	silence := max(until.Sub(since), g.unanswered.add(since, until))
+	return silence >= g.attemptLimit(usual)
+}
+
+// atDeadline adds ctx's error to a failure that ctx's deadline has caused. A client that copies the deadline
+// to its socket or its server has an error of its own for it, which may come before ctx's timer fires.
+func atDeadline(ctx context.Context, err error) error {
+	if err == nil || cutOff(ctx, err) {
+		return err
+	}
+	isOutage := errors.Is(err, ErrUnavailable) && again(err)
+	deadline, limited := ctx.Deadline()
+	expired := limited && !time.Now().Before(deadline)
+	mayBeTimeout := ctx.Err() == nil || errors.Is(err, os.ErrDeadlineExceeded)
+	if !isOutage || !expired || !mayBeTimeout {
+		return err
+	}
+	pause(ctx, silentFor) // This waits for the timer.
+	return errors.Join(ctx.Err(), err)
+}

@@ -1,0 +1,25 @@
+// Package scope has what package guard and the middlewares share through the context of running work.
+package scope
+
+import "context"
+
+// Key is embedded in the context keys of values that describe running work. guard.Detach hides those.
+type Key struct{}
+
+func (Key) scoped() {}
+
+// IsKey reports whether key embeds [Key].
+func IsKey(key any) bool {
+	_, is := key.(interface{ scoped() })
+	return is
+}
+
+// ProgressKey is the key under which package guard answers [Progressed].
+type ProgressKey struct{ Key }
+
+// Progressed reports whether a call inside the work that got ctx has acquired its lock. From then on
+// nobody may tell a client that its request was not processed.
+func Progressed(ctx context.Context) bool {
+	progressed, _ := ctx.Value(ProgressKey{}).(bool)
+	return progressed
+}
