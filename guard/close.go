@@ -36,27 +36,21 @@ func (g *Guard) Close(ctx context.Context) error {
 
 // Shutdown stops g and all Guards that were made of the same [New], and lets running work finish.
 // It refuses new calls and ends waiting ones with [ErrClosed], except for calls with the context of
-// running work, which may go on taking locks. It cancels the terms of [Lead], and job.Run returns
+// running work, which may go on and wait. It cancels the terms of [Lead], and job.Run returns
 // after the run in progress. Once all locks are released it returns as [Guard.Close] does.
+// A program with an HTTP or gRPC server calls [Guard.ShutdownWith] instead.
 //
 // If ctx ends first, Shutdown cancels the work with a [*LostError] of reason shutdown, which matches
 // both [ErrLost] and ErrClosed, and refuses all calls. Each lock is released as soon as its work has
 // returned. Shutdown waits for that for 2 s, or three round trips if that is longer, so leave this
 // much time before the process is killed. Work that ignores its context never loses its lock to a
 // release: renewal stops, and the name is free after one TTL at the latest. The error then matches
-// ctx's cause and lists the names.
+// ctx's cause and lists the names. Cancelled work that returns nil while its lease stands has succeeded.
 //
 // Shutdown may be called again, and before or after Close. Do not call it from work under g, which
 // it would wait for.
 func (g *Guard) Shutdown(ctx context.Context) error {
-	g.mu.Lock()
-	g.refuseLocked(draining)
-	for _, c := range g.working {
-		if c.plan.endless {
-			c.cancel(ErrClosed)
-		}
-	}
-	g.mu.Unlock()
+	g.beginDrain()
 	idle := g.awaitIdle(ctx)
 	cancelled := g.cancelWork()
 	if !idle {
@@ -84,6 +78,18 @@ func (g *Guard) Shutdown(ctx context.Context) error {
 	return errors.Join(fmt.Errorf("guard: shutdown: %w: %s", context.Cause(ctx), strings.Join(notes, "; ")), g.leftError("shutdown"))
 }
 
+// beginDrain refuses new work, and cancels that which would never end by itself.
+func (g *core) beginDrain() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.refuseLocked(draining)
+	for _, c := range g.working {
+		if c.plan.endless {
+			c.cancel(ErrClosed)
+		}
+	}
+}
+
 // stage says which calls a Guard accepts. It only rises.
 type stage int8
 
@@ -101,12 +107,18 @@ func (c *call) barred() bool {
 	if g.stage != draining || c.plan.endless {
 		return g.stage != serving
 	}
-	for outer := c.outer; outer != nil; outer = outer.outer {
-		if outer.guard.core == g && !outer.done {
-			return false
+	return !g.isRunning(c.outer)
+}
+
+// isRunning reports whether the work of c, or any work around it, is running work of g. c may be nil.
+// Guard.mu is held.
+func (g *core) isRunning(c *call) bool {
+	for ; c != nil; c = c.outer {
+		if c.guard.core == g && !c.done {
+			return true
 		}
 	}
-	return true
+	return false
 }
 
 func (c *call) closedError() error { return &endedError{c.name, []error{ErrClosed}} }
@@ -119,6 +131,9 @@ func (g *core) refuseLocked(s stage) {
 		if g.busy == 0 {
 			close(g.idle)
 		}
+	}
+	if g.stage < sealed && s >= sealed {
+		close(g.refusing)
 	}
 	g.stage = max(g.stage, s)
 	for _, c := range g.alone {

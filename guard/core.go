@@ -23,6 +23,7 @@ type core struct {
 	hasSaved             atomic.Bool     // The Saver has accepted a lease, so no layer hides leases from it.
 	closed               <-chan struct{} // since Close or Shutdown was called
 	end                  context.CancelFunc
+	refusing             chan struct{} // It is closed once not even running work may make calls.
 
 	mu       sync.Mutex
 	alone    map[string]*call // A name is here while only one call uses it, and otherwise in lines.
@@ -36,6 +37,7 @@ type core struct {
 	sending  map[string]string      // the names of the undos that are on their way, by owner
 	undoing  int                    // goroutines that work on undos
 	stage    stage
+	stopping int           // calls of ShutdownWith whose servers may still accept requests
 	idle     chan struct{} // closed when busy falls to 0 after Close or Shutdown; nil before them
 	answered time.Time     // when that call was made, or the store has last answered a release since
 	left     []string      // names that could not be given back

@@ -43,6 +43,22 @@ func (n Name) Closed() <-chan struct{} {
 	return n.guard.closed
 }
 
+// ClosedFor returns a channel that is closed once calls with ctx get [ErrClosed], for a verb that waits
+// between its calls. It is that of [Name.Closed] unless ctx belongs to running work, which may go on until
+// [Guard.Close] is called or [Guard.Shutdown] ends or runs out of time.
+func (n Name) ClosedFor(ctx context.Context) <-chan struct{} {
+	if n.check() != nil {
+		return nil
+	}
+	g, c := n.guard, enclosing(ctx)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.isRunning(c) {
+		return g.refusing
+	}
+	return g.closed
+}
+
 func (g *Guard) describe(name string, at time.Time) Call {
 	p := &g.policy
 	return Call{Name: name, Class: g.label, Label: p.label, TTL: p.ttl, At: at, Places: p.places, MaxHold: p.maxHold}

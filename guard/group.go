@@ -14,6 +14,9 @@ type group struct {
 	calls  map[string]*call // by name; set before the work begins
 	last   *call            // The work has its context; set before the work begins.
 	cancel func(error)      // ends the work when one of the leases is lost
+
+	lost context.Context // It is [nest.lost] for any of the leases.
+	lose context.CancelCauseFunc
 }
 
 // maxNested is how many calls observers see one inside the other. Further ones are siblings, since
@@ -24,6 +27,7 @@ const maxNested = 64
 func runUnder(ctx context.Context, names []Name, fn func(context.Context) error) (ran bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	together := &plan{group: &group{calls: make(map[string]*call, len(names)), cancel: cancel}}
+	together.group.lost, together.group.lose = context.WithCancelCause(context.Background())
 	var calls []*call
 	returned := false
 	defer func() {
@@ -73,7 +77,7 @@ func finishAll(calls []*call, returned bool, workErr error) error {
 	var releases sync.WaitGroup
 	var inner chan struct{} // Observers see the calls end from the inside out.
 	for i, c := range slices.Backward(calls) {
-		c.returned = returned
+		c.returned, c.finished = returned, returned && workErr == nil
 		finished := make(chan struct{})
 		if c.seen != nil {
 			c.seen.inner, inner = inner, finished

@@ -59,7 +59,7 @@ func Holder(ctx context.Context, n Name) (s State, held bool, err error) {
 // unreachable it yields nothing and keeps trying.
 //
 // An error is the last thing that it yields: ctx's cause, [ErrClosed], or one that waiting does not
-// cure, such as [ErrUnsupported].
+// cure, such as [ErrUnsupported]. With the context of running work it goes on during [Guard.Shutdown].
 func WatchHolder(ctx context.Context, n Name) iter.Seq2[State, error] {
 	return func(yield func(State, error) bool) {
 		var last *State
@@ -77,7 +77,7 @@ func WatchHolder(ctx context.Context, n Name) iter.Seq2[State, error] {
 			select {
 			case <-time.After(watchEvery):
 			case <-ctx.Done(): // Holder returns the cause.
-			case <-n.guard.closed:
+			case <-n.ClosedFor(ctx):
 				n.noteInner(ctx, "Holder", time.Now(), ErrClosed)
 				yield(State{}, ErrClosed)
 				return

@@ -83,8 +83,8 @@ func (l *Lock) Extend(ctx context.Context) error {
 }
 
 // Release gives the lock back, within [ReleaseWithin]. It returns an
-// [ErrLost] if the lease ended before, and nil if the release could not be
-// confirmed: the lease then ends by itself. Only the first call does something;
+// [ErrLost] if the lease ended before or [Guard.Shutdown] has cancelled the work, and nil if the release
+// could not be confirmed: the lease then ends by itself. Only the first call does something;
 // later ones return the same.
 func (l *Lock) Release() error {
 	if !l.holds() {

@@ -160,7 +160,7 @@ func (r *runner) execute(ctx context.Context, fn func(context.Context) error) (e
 func (r *runner) conclude(ctx context.Context, err error) {
 	c := r.call
 	r.run.Ended = r.earlier.storeTime(time.Now())
-	valid, returned := c.outlastedWork(), time.Now()
+	valid, returned := c.outlastedWork(err), time.Now()
 	if r.result = err; err == nil && !valid {
 		err = c.lostError()
 	}

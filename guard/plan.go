@@ -21,6 +21,7 @@ type plan struct {
 	settles  func(State) bool // It reports whether a refusal is all that the caller needs.
 	group    *group           // The call shares its work with these.
 	endless  bool             // The work does not end by itself, so Shutdown cancels it at once.
+	caches   bool             // Others get the result, so even nil is not trusted once Shutdown has cancelled the work.
 	tagged   bool             // Others can recognize the lease, see traceTag.
 }
 

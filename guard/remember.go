@@ -19,7 +19,7 @@ import (
 //
 // If the store does not accept the value, Remember renews the lease and tries again for 30 s, or
 // until ctx ends. If that fails, or the lease is lost, the value comes with an [ErrLost]: others
-// may run fn again and get another one.
+// may run fn again and get another one. So does a value that fn returns after [Guard.Shutdown] has cancelled it.
 //
 // Values are cached as JSON of at most 64 KiB, readable for everybody who can read the store. The
 // first caller, too, gets what JSON makes of the value. A value cannot be cached if it is larger,
@@ -44,7 +44,7 @@ func Remember[T any](ctx context.Context, n Name, keep time.Duration, fn func(co
 		return v, err
 	}
 	// A waiter that polls has to look several times while the value is there.
-	c, err := acquire(ctx, n, n.waits(), &plan{poll: keep / 4, settles: func(s State) bool { return s.Value != "" }})
+	c, err := acquire(ctx, n, n.waits(), &plan{poll: keep / 4, caches: true, settles: func(s State) bool { return s.Value != "" }})
 	if held, ok := err.(*HeldError); ok && held.Value != "" { //nolint:errorlint // another one may be the cause with which ctx ended
 		n.noteInner(ctx, "", time.Now(), nil)
 		return cached[T](held)

@@ -20,16 +20,16 @@ func (c *call) finishBlindly() error {
 	return err
 }
 
-// outlastedWork is called when the user's function has returned, and ends the limit of MaxHold. It
-// reports whether the lease still stands and Shutdown has not cancelled the work.
-func (c *call) outlastedWork() bool {
+// outlastedWork is called when the user's function has returned err, and ends the limit of MaxHold. It
+// reports whether the lease still stands and Shutdown has not cut the work short.
+func (c *call) outlastedWork(err error) bool {
 	if c.limit != nil {
 		c.limit.Stop()
 	}
 	valid := c.term.Valid()
 	c.guard.mu.Lock()
 	defer c.guard.mu.Unlock()
-	return valid && c.aborted == nil
+	return valid && (c.aborted == nil || err == nil)
 }
 
 // lostError says why c's lease is over.

@@ -12,7 +12,9 @@ const tracked = "{tracked work}"
 // called. [Guard.Shutdown] then waits for it, lets it take locks with the returned context and
 // cancels that context in the end, and [Cause] knows of the calls inside it. The context also ends
 // when a lock that ctx is under is lost, even through context.WithoutCancel. Track returns
-// [ErrClosed] where [Do] would.
+// [ErrClosed] where [Do] would, except as [Guard.ShutdownWith] and [Detach] say.
+//
+// Packages httpguard and grpcguard have Track as middleware.
 func (g *Guard) Track(ctx context.Context) (_ context.Context, done func(), _ error) {
 	if err := g.Err(); err != nil {
 		return nil, nil, err
@@ -34,13 +36,18 @@ func (g *Guard) Track(ctx context.Context) (_ context.Context, done func(), _ er
 	}, nil
 }
 
-// cancelAtLoss calls cancel when c's lease is lost, or at once if it is already.
+// cancelAtLoss calls cancel when c's lease or another of its group is lost, or at once if it is already.
 func (c *call) cancelAtLoss(cancel context.CancelCauseFunc) (stop func() bool) {
 	lost := c.ensureNest().lost
+	if group := c.plan.group; group != nil {
+		lost = group.lost
+	}
 	c.guard.mu.Lock()
 	defer c.guard.mu.Unlock()
 	if c.lost != nil {
 		cancel(c.lost)
+	} else if lost.Err() != nil {
+		cancel(context.Cause(lost))
 	}
 	return context.AfterFunc(lost, func() { cancel(context.Cause(lost)) })
 }
@@ -49,7 +56,8 @@ func (c *call) track() (accepted bool) {
 	g := c.guard
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if c.barred() {
+	expected := g.stage == draining && (g.stopping > 0 || g.isRunning(originOf(c.ctx)))
+	if c.barred() && !expected {
 		return false
 	}
 	c.work, c.cancel = context.WithCancelCause(c.ctx)

@@ -203,13 +203,13 @@ func (unreadable) Inspect(context.Context, string) (holders, queue []guard.State
 	return nil, nil, broken()
 }
 
-func TestCauseKnowsOfAWatchThatShutdownHasEnded(t *testing.T) {
+func TestCauseKnowsOfAWatchThatCloseHasEnded(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		g := newGuard(t, memstore.New())
 		ctx, done, err := g.Track(t.Context())
 		require.NoError(t, err)
 		stopped := make(chan error)
-		go func() { stopped <- g.Shutdown(t.Context()) }()
+		go func() { stopped <- g.Close(t.Context()) }()
 		for _, err = range guard.WatchHolder(ctx, g.Name("a")) {
 			if err != nil {
 				break

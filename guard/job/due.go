@@ -22,7 +22,8 @@ const maxEarly = 10 * time.Second
 // that is up to 10 s early by the store's clock, or on time by its own, waits for the due time.
 // RunDue also waits for a manual run, for a renewal that shows another runner to be alive, for a
 // retry that is pending before the next due time, and for 30 s for an unreachable store. It
-// repeats an interrupted run before a newer one, so it may call fn twice.
+// repeats an interrupted run before a newer one, so it may call fn twice. guard.Guard.Shutdown ends
+// these waits, unless ctx is that of running work.
 //
 // Nothing is due after a run that has failed for good. To get an error then, pass [RequireSuccess].
 func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) (ran bool, err error) {
@@ -73,7 +74,7 @@ func (r *replica) runUntil(ctx context.Context, target time.Time) (ran bool, run
 	pause := max(0, target.Sub(r.clock.now()))
 	var watched lease
 	for progress, poll := time.Now().Add(pause), time.Duration(0); ; {
-		if err := r.sleep(ctx, pause); err != nil {
+		if err := sleep(ctx, pause, r.name.ClosedFor(ctx)); err != nil {
 			return ran, joined(runErr, err)
 		}
 		res := r.look(ctx)

@@ -241,8 +241,8 @@ func (r *replica) pollAfter(previous time.Duration, res result) time.Duration {
 // incurable reports whether waiting cannot help with err.
 func incurable(err error) bool { return retry.IsPermanent(err) && !errors.Is(err, guard.ErrLost) }
 
-// sleep returns guard.ErrClosed if the Guard is closed or shutting down, since that ends all waits.
-func (r *replica) sleep(ctx context.Context, d time.Duration) error {
+// sleep returns guard.ErrClosed as soon as the channel is closed.
+func sleep(ctx context.Context, d time.Duration, closed <-chan struct{}) error {
 	if d <= 0 {
 		return nil
 	}
@@ -251,7 +251,7 @@ func (r *replica) sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-t.C:
 	case <-ctx.Done():
-	case <-r.name.Closed():
+	case <-closed:
 		return guard.ErrClosed
 	}
 	return nil

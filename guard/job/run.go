@@ -57,7 +57,7 @@ func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Cont
 			<-looked
 		}
 		release()
-		err = cmp.Or(err, r.sleep(ctx, pause))
+		err = cmp.Or(err, sleep(ctx, pause, n.Closed()))
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // call is one call under observation, and the context that it goes on with.
@@ -33,10 +34,13 @@ type call struct {
 }
 
 // callKey has the page in it, so that two in one Guard keep apart.
-type callKey struct{ *Page }
+type callKey struct {
+	scope.Key
+	page *Page
+}
 
 func (c *call) Value(key any) any {
-	if key == (callKey{c.page}) {
+	if key == (callKey{page: c.page}) {
 		return c
 	}
 	return c.Context.Value(key)
@@ -46,7 +50,7 @@ func (c *call) Value(key any) any {
 func (c *call) String() string { return fmt.Sprintf("%v.lockpage", c.Context) }
 
 func (p *Page) callOf(ctx context.Context) *call {
-	c, _ := ctx.Value(callKey{p}).(*call)
+	c, _ := ctx.Value(callKey{page: p}).(*call)
 	return c
 }
 

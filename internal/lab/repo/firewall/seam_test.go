@@ -30,7 +30,7 @@ var (
 	seam = strings.Fields(`
 		call acquire run runUnder callOf work
 		began ctx guard name plan term token
-		core store closed hasSaved
+		core store hasSaved
 		finishBlindly outlastedWork lostError currentLease undo setCoolDown cancelCoolDown
 		valueRead noteValue beginWrite endWrite noteInner noteEnd tell
 		insist attemptLimit curable pause outlasting newOwner`)
