@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 )
 
-// call is one call of a listed method.
+// call is one call of a listed method, or without a rule one that is only tracked.
 type call struct {
 	*rule
 	trailer func(metadata.MD)
@@ -40,16 +40,22 @@ func (c call) run(ctx context.Context, req any, work func(context.Context) error
 		ran = true
 		own = work(ctx)
 		mine = presented(ctx, own)
-		// The end of the call's own context is left out, since gRPC has codes for that.
-		if detached := context.WithoutCancel(ctx); ctx.Err() == nil && guard.Classify(detached, own) == guard.Interrupted {
-			inside = cmp.Or(guard.Cause(detached), own)
-		}
+		inside = interruption(ctx, own)
 		return own
 	})
 	if err != nil && !ran {
 		return c.refuse(ctx, err)
 	}
 	return c.answer(err, own, inside, mine)
+}
+
+// interruption returns the error of the call that has interrupted a handler which returned own, or nil.
+// The end of the handler's own context is left out, since gRPC has codes for that.
+func interruption(ctx context.Context, own error) error {
+	if detached := context.WithoutCancel(ctx); ctx.Err() == nil && guard.Classify(detached, own) == guard.Interrupted {
+		return cmp.Or(guard.Cause(detached), own)
+	}
+	return nil
 }
 
 // checkName finds the names that no verb accepts, so that an ErrInvalid after it
@@ -82,7 +88,7 @@ func (c call) patience(ctx context.Context) time.Duration {
 
 // refuse is the answer to a call that did not run and will not.
 func (c call) refuse(ctx context.Context, err error) error {
-	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+	if ctx.Err() != nil && errors.Is(err, ctx.Err()) && !errors.Is(err, guard.ErrClosed) {
 		return &failure{status.FromContextError(ctx.Err()), err}
 	}
 	v := refusalOf(err)

@@ -57,8 +57,8 @@
 //
 // # Order of interceptors
 //
-// From the outside in: recovery, tracing and metrics, authentication, the lock,
-// the handler. Nobody unknown should be able to hold a lock. An interceptor
+// From the outside in: recovery, tracing and metrics, [TrackUnary] and [TrackStream],
+// authentication, the lock, the handler. Nobody unknown should be able to hold a lock. An interceptor
 // inside the lock runs with the handler's context.
 //
 // # Waiting
@@ -77,7 +77,8 @@
 // reads nor writes. Their error matches guard.ErrLost and is the INTERNAL above. What SendMsg has
 // accepted before may still go out, and so may the message that it was waiting to send, if the
 // client reads before the handler has returned. Leave the message of such a call alone: the
-// stream may still read it, or write to it.
+// stream may still read it, or write to it. The same happens when guard.Guard.Shutdown runs out of time,
+// whereas the response of a unary handler that finishes then is sent.
 //
 // # Calls without the lock
 //

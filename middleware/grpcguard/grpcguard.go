@@ -118,7 +118,7 @@ func (g *Rules) StreamServer() grpc.StreamServerInterceptor {
 			return err
 		}
 		return c.run(ctx, first, func(ctx context.Context) error {
-			return handler(srv, newStream(ctx, ss, first))
+			return newStream(ctx, ss, first).serve(srv, handler)
 		})
 	}
 }

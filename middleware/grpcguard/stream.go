@@ -40,6 +40,14 @@ func newStream(ctx context.Context, ss grpc.ServerStream, first any) *stream {
 	return &stream{ServerStream: ss, ctx: ctx, first: first, send: newAside(ss.SendMsg), recv: newAside(ss.RecvMsg)}
 }
 
+// serve runs the handler. A stream that was cancelled may lack messages, so it never ends with OK.
+func (s *stream) serve(srv any, handler grpc.StreamHandler) error {
+	if err := handler(srv, s); err != nil {
+		return err
+	}
+	return s.lost()
+}
+
 func (s *stream) Context() context.Context { return s.ctx }
 
 func (s *stream) SendMsg(m any) error { return s.call(&s.send, m) }

@@ -10,8 +10,8 @@
 // guard.ErrLost, when the lease is lost, and carries the fencing token (package
 // fence). Requests on other routes and with other keys are not affected.
 //
-// To run a repeated request only once and replay its response, use [Idempotent]. The rest of this
-// comment describes [New].
+// To run a repeated request only once and replay its response, use [Idempotent]. To let requests
+// finish in a deploy, use [Track]. The rest of this comment describes [New].
 //
 // # Status codes
 //
@@ -41,9 +41,18 @@
 //
 // # Handlers that are cut short
 //
-// net/http answers 200 for a handler that returns without a status. Here that is true only if
-// guard.Cause is nil for its context. If the context has ended, or a lock that the handler took was
-// lost or unreachable, the client gets the 500 with the code "lost".
+// net/http answers 200 for a handler that chooses no status. Here the client gets the 500 with the code
+// "lost", or a response that breaks off, if the handler
+//
+//   - wrote nothing or less than its Content-Length, and guard.Cause is not nil: its context has ended,
+//     or a lock that it took was lost or unreachable;
+//   - began its body without WriteHeader before its context ended and returned afterwards, unless the
+//     body has reached a Content-Length.
+//
+// Any other response is kept if the lease stood, also after guard.Guard.Shutdown has cancelled the handler.
+// So a stream that is meant to end at its deadline calls WriteHeader first. A handler that gives up after
+// WriteHeader, or in the middle of its body because of an inner lock, has to panic with
+// [http.ErrAbortHandler]. Note that echo, and many wrappers of the ResponseWriter, call WriteHeader for it.
 //
 // # Lost leases
 //
@@ -63,7 +72,7 @@
 //
 // # Order of middlewares
 //
-// From the outside in: recovery, tracing and metrics, authentication,
+// From the outside in: recovery, tracing and metrics, [Track], authentication,
 // [http.TimeoutHandler], the lock, the handler.
 //
 //   - Inside TimeoutHandler, which returns at its limit while the handler goes

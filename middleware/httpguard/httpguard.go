@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 )
 
-// Option configures the middleware that [New] or [Idempotent] returns.
+// Option configures the middleware that [New], [Idempotent] or [Track] returns.
 type Option func(*route)
 
 // MaxWait limits how long a request waits for the lock: 0 or more, default 5 s.
@@ -59,17 +59,23 @@ func New(locks *guard.Guard, key Key, opts ...Option) func(http.Handler) http.Ha
 	if locks == nil {
 		panic("httpguard: New: the guard is nil")
 	}
-	if err := locks.Err(); err != nil {
-		panic(err)
-	}
 	if key == nil {
 		panic("httpguard: New: the key is nil")
+	}
+	newRoute := routes(locks, key, opts)
+	return func(next http.Handler) http.Handler { return newRoute(next) }
+}
+
+// routes checks what all middlewares are given, and returns a function that makes the route of a handler.
+func routes(locks *guard.Guard, key Key, opts []Option) func(http.Handler) *route {
+	if err := locks.Err(); err != nil {
+		panic(err)
 	}
 	base := route{locks: locks, key: key, maxWait: 5 * time.Second, ahead: 64 << 10, respond: Error}
 	for _, o := range opts {
 		o(&base)
 	}
-	return func(next http.Handler) http.Handler {
+	return func(next http.Handler) *route {
 		if next == nil {
 			panic("httpguard: the handler is nil")
 		}
@@ -112,7 +118,7 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	before := maps.Clone(w.Header())
 	var ran, ended, aborted bool
 	err = guard.Do(r.Context(), name.Wait(m.patience(r.Context(), began, more)), func(ctx context.Context) error {
-		ran = true
+		ran, out.ctx = true, ctx
 		inner := r.WithContext(context.WithValue(ctx, begunKey{}, true))
 		inner.Body = body
 		defer handBack(r, inner)
@@ -123,7 +129,7 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}()
 		aborted = m.run(out.expose(), inner)
 		ended = true
-		return out.unfinished(ctx)
+		return out.unfinished()
 	})
 	switch {
 	case aborted:
@@ -134,13 +140,8 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		m.refuse(w, r, err)
 	case out.hijacked, out.status >= http.StatusInternalServerError: // which promises nothing
 		out.end()
-	case out.sent:
-		out.breakOff()
 	default:
-		replace(w.Header(), before) // the handler's describe another answer
-		noteLost(r)
-		m.respond(w, r, err)
-		out.ResponseWriter, out.over = answered{}, true
+		m.retract(out, r, before, err)
 	}
 }
 
@@ -200,7 +201,7 @@ var errStopped = errors.New("httpguard: the server stopped the request")
 func (m *route) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	//nolint:errorlint // the cause that signal.NotifyContext gives matches Canceled too
 	if cause := context.Cause(r.Context()); errors.Is(err, context.Canceled) && cause != nil && cause != context.Canceled {
-		err = fmt.Errorf("%w: %w", errStopped, err)
+		err = fmt.Errorf("%w: %w", errStopped, notProcessed(err))
 	}
 	if errors.Is(err, guard.ErrInvalid) {
 		m.mistake.Do(func() { slog.Error("httpguard: a route cannot be locked", "class", m.locks.Label(), "error", err) })

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 var (
@@ -41,10 +42,10 @@ var (
 //
 // Every status that the handler chose is replayed, including 5xx, because a failed handler may have
 // done part of its work. The exceptions declare that it did nothing, and free the key: 409, 429 or
-// 503 with Retry-After, 307 and 308, and what [FreeKeyIf] adds. A handler that returns without a
-// status has answered 200, unless guard.Cause says that it was cut short: its context has ended, or
-// a lock that it took was lost or unreachable. Then the outcome is unknown, and this request and all
-// repeats get the 500 until [FreeKey] is called.
+// 503 with Retry-After, 307 and 308, and what [FreeKeyIf] adds. A handler that chooses no status has
+// answered 200, unless it was cut short as the package comment describes. Then the outcome is unknown, as
+// it is for any body that is shorter than its Content-Length. This request and all repeats get the 500
+// until [FreeKey] is called.
 //
 // Neither a client that hangs up nor an outage of the store cancels the handler. Its context keeps
 // the request's values and deadline, and ends if an outer lock is lost or guard.Guard.Shutdown runs
@@ -64,9 +65,9 @@ func Idempotent(locks *guard.Guard, caller Key, keep time.Duration, opts ...Opti
 	if keep < time.Second || keep > 366*24*time.Hour {
 		panic(fmt.Sprintf("httpguard: Idempotent: keep is %v: want 1s to 366 days", keep))
 	}
-	newRoute := New(locks, idempotencyKey(caller), append([]Option{ReadAhead(1 << 20)}, opts...)...)
+	newRoute := routes(locks, idempotencyKey(caller), append([]Option{ReadAhead(1 << 20)}, opts...))
 	return func(next http.Handler) http.Handler {
-		return &idempotent{newRoute(next).(*route), keep}
+		return &idempotent{newRoute(next), keep}
 	}
 }
 
@@ -77,11 +78,14 @@ type idempotent struct {
 
 // claimedKey marks the context of a handler with the name that was claimed for it. Without it a
 // request that meets the middleware twice would conflict with itself.
-type claimedKey string
+type claimedKey struct {
+	scope.Key
+	name string
+}
 
 func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name, err := m.name(r)
-	if errors.Is(err, ErrSkip) || err == nil && r.Context().Value(claimedKey(name.String())) != nil {
+	if errors.Is(err, ErrSkip) || err == nil && r.Context().Value(claimedKey{name: name.String()}) != nil {
 		m.next.ServeHTTP(w, r)
 		return
 	}
@@ -130,12 +134,12 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body []b
 		return
 	}
 	var lost atomic.Bool
-	ctx = context.WithValue(context.WithValue(ctx, claimedKey(c.name.String()), true), lostKey{}, &lost)
+	ctx = context.WithValue(context.WithValue(ctx, claimedKey{name: c.name.String()}, true), lostKey{}, &lost)
 	inner := r.WithContext(context.WithValue(ctx, begunKey{}, true))
 	inner.Body = bodyOf(body)
 	defer handBack(r, inner)
 
-	out, returned := newCapture(w), false
+	out, returned := newCapture(ctx, w), false
 	defer func() {
 		if !returned { // The handler has panicked or called runtime.Goexit.
 			done()
@@ -144,16 +148,14 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body []b
 		}
 	}()
 	m.next.ServeHTTP(out, inner)
-	unknown := out.out.unfinished(ctx)
+	unknown := out.out.unstorable()
 	free := unknown == nil && m.freesKey(out, lost.Load())
 	returned = true
 	done()
 	switch {
 	case unknown != nil:
 		c.finish(c.record(stateUnknown))
-		out.discard()
-		m.respond(w, r, unknown)
-		out.out.ResponseWriter, out.out.over = answered{}, true
+		m.retract(&out.out, r, out.before, unknown)
 		return
 	case free:
 		c.finish(nil)

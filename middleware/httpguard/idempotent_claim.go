@@ -170,6 +170,9 @@ func (c *claim) finish(outcome *record) {
 		if err := c.persist(outcome); err != nil {
 			slog.ErrorContext(c.ctx, "httpguard: the outcome of an idempotent request was not stored", "name", c.name, "error", err)
 		}
+		if outcome != nil && outcome.State != stateUnknown {
+			guard.ReportEnd(c.ctx, c.name, nil) // Trouble with the key's lock has not cut the handler short.
+		}
 	}()
 	select {
 	case <-done:

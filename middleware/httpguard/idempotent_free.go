@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // FreeKeyIf adds to the responses that [Idempotent] does not store, so that the client can use the
@@ -23,7 +24,7 @@ func FreeKeyIf(f func(status int, header http.Header) bool) Option {
 }
 
 // lostKey leads to a flag of the Idempotent around a request, see noteLost.
-type lostKey struct{}
+type lostKey struct{ scope.Key }
 
 // noteLost tells an Idempotent around r that the response stands for an unknown outcome.
 func noteLost(r *http.Request) {

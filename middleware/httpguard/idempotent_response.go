@@ -1,6 +1,7 @@
 package httpguard
 
 import (
+	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -78,8 +79,8 @@ type capture struct {
 	flushed bool
 }
 
-func newCapture(w http.ResponseWriter) *capture {
-	return &capture{out: writer{ResponseWriter: w}, before: w.Header().Clone()}
+func newCapture(ctx context.Context, w http.ResponseWriter) *capture {
+	return &capture{out: writer{ResponseWriter: w, ctx: ctx}, before: w.Header().Clone()}
 }
 
 func (c *capture) Header() http.Header         { return c.out.Header() }
@@ -88,7 +89,7 @@ func (c *capture) Write(p []byte) (int, error) { return c.out.Write(p) }
 
 // Flush fixes the status and headers, but sends nothing yet.
 func (c *capture) Flush() {
-	c.out.WriteHeader(http.StatusOK)
+	c.out.beginBody()
 	c.flushed = true
 }
 
@@ -133,7 +134,7 @@ func (c *capture) send() {
 // from looking complete.
 func (c *capture) discard() {
 	if c.out.sent {
-		_ = c.SetWriteDeadline(time.Unix(1, 0)) // Not every writer has one.
+		c.out.stopWrites()
 		return
 	}
 	replace(c.Header(), c.before)

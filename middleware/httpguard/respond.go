@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // statusClientGone is what access logs show for a client that left before its
@@ -43,7 +44,8 @@ type problem struct {
 // [ErrBadRequest] too. Otherwise it counts as a lost lease, and so does a context that ended
 // because the lease was lost. Unknown errors give 500. Inside a handler that runs under a lock,
 // errors that normally give 409 or 503 give 500 too: those statuses promise that the request was
-// not processed, but the handler has already begun.
+// not processed, but the handler has already begun. The same is true under [Track] once the request
+// has acquired a lock.
 func Error(w http.ResponseWriter, r *http.Request, err error) {
 	p := problemOf(r, err)
 	if p.Code == "lost" || p.Code == "fence_stale" && p.Status == http.StatusInternalServerError {
@@ -71,11 +73,11 @@ const docs = "https://pkg.go.dev/github.com/holdfast-go/holdfast/"
 // problemOf asks first what the client must know most: whether the handler ran.
 func problemOf(r *http.Request, err error) problem {
 	var lack *lackError
-	var silent *unfinishedError
+	silent, _ := errors.AsType[*unfinishedError](err)
 	switch gone := errors.Is(err, context.Canceled); {
 	case errors.Is(err, errStopped): // while it waited, whatever the cause says
 		return unavailable("guard#ErrClosed", "closed")
-	case errors.As(err, &silent) && silent.cause == context.Canceled && r.Context().Err() != nil: //nolint:errorlint // see errStopped
+	case clientLeft(r, err):
 		return problem{Status: statusClientGone}
 	case silent != nil && !errors.Is(silent.cause, guard.ErrLost), gone && begun(r) && errors.Is(context.Cause(r.Context()), guard.ErrClosed):
 		return problem{docs + "guard#ErrLost", "Outcome unknown", http.StatusInternalServerError, unfinishedDetail, "lost", 0}
@@ -116,16 +118,6 @@ const lostDetail = "The request was processed, but its lock was lost before the 
 
 const unfinishedDetail = "The request was cut short after its processing had begun. The outcome is unknown."
 
-// unfinishedError stands for a handler that was cut short and returned without a status. It matches
-// guard.ErrLost, which tells the function of [Respond] that the handler has run.
-type unfinishedError struct{ cause error }
-
-func (e *unfinishedError) Error() string {
-	return "httpguard: the handler returned without a response: " + e.cause.Error()
-}
-
-func (e *unfinishedError) Unwrap() []error { return []error{e.cause, guard.ErrLost} }
-
 func unavailable(doc, code string) problem {
 	return problem{docs + doc, "Store unavailable", http.StatusServiceUnavailable,
 		"The lock could not be acquired. The request was not processed and may be sent again.", code, time.Second}
@@ -145,12 +137,21 @@ func mistake(err error) problem {
 	return p
 }
 
-type begunKey struct{}
+// begunKey leads to a bool, or under [Track] to a trackedWork.
+type begunKey struct{ scope.Key }
 
-// begun reports whether r is the request of a handler that runs under its lock.
+type trackedWork struct{ ctx context.Context }
+
+// begun reports whether r is the request of a handler that runs under its lock, or a tracked request that
+// has acquired one.
 func begun(r *http.Request) bool {
-	yes, _ := r.Context().Value(begunKey{}).(bool)
-	return yes
+	switch v := r.Context().Value(begunKey{}).(type) {
+	case bool:
+		return v
+	case trackedWork:
+		return scope.Progressed(v.ctx)
+	}
+	return false
 }
 
 // retryIn is more than 0 also where nothing is known of the holder.

@@ -6,10 +6,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"strconv"
 	"time"
-
-	"github.com/holdfast-go/holdfast/guard"
 )
 
 const (
@@ -32,27 +29,45 @@ type writer struct {
 	hijacked bool
 	read     bool // The request's body has been read to its end.
 	over     bool // what is written from now on is sent as it comes
+
+	ctx         context.Context // of the handler
+	provisional bool            // The status is an implicit 200 from before ctx ended, so the work may have gone on.
 }
 
 // WriteHeader passes informational statuses on: the final one is still to come.
 func (w *writer) WriteHeader(status int) {
-	switch {
-	case w.over, status < 200 && status != http.StatusSwitchingProtocols:
+	informational := status < 200 && status != http.StatusSwitchingProtocols
+	if w.status == 0 && !informational {
+		w.setStatus(status)
+	}
+	if w.over || informational {
 		w.ResponseWriter.WriteHeader(status)
-	case w.status == 0:
-		w.status, w.headers, w.length = status, maps.Clone(w.Header()), -1
-		if n, err := strconv.ParseInt(w.headers.Get("Content-Length"), 10, 64); err == nil && n >= 0 {
-			w.length = n
-		}
+	}
+}
+
+func (w *writer) setStatus(status int) {
+	w.status, w.length = status, contentLength(w.Header())
+	if w.over {
+		w.sent = true
+	} else {
+		w.headers = maps.Clone(w.Header())
+	}
+}
+
+// beginBody sets the implicit 200 if the handler has chosen no status.
+func (w *writer) beginBody() {
+	if w.status == 0 {
+		w.setStatus(http.StatusOK)
+		w.provisional = !ended(w.ctx)
 	}
 }
 
 func (w *writer) Write(p []byte) (int, error) {
+	w.beginBody()
 	if w.over {
-		return w.ResponseWriter.Write(p)
-	}
-	if w.status == 0 {
-		w.WriteHeader(http.StatusOK)
+		n, err := w.ResponseWriter.Write(p)
+		w.size += int64(n)
+		return n, err
 	}
 	switch {
 	case !hasBody(w.status):
@@ -113,19 +128,6 @@ func replace(h, by http.Header) {
 	maps.Copy(h, by)
 }
 
-// unfinished returns an error if a handler that has returned may have been cut short, and chose no
-// status or wrote less than its Content-Length. net/http would answer 200 for it.
-func (w *writer) unfinished(ctx context.Context) error {
-	partial := w.size < w.length && hasBody(w.status) && !w.head && !w.sent
-	if w.status != 0 && !partial || w.hijacked {
-		return nil
-	}
-	if cause := guard.Cause(ctx); cause != nil {
-		return &unfinishedError{cause}
-	}
-	return nil
-}
-
 // end completes the response. What a framework writes after it passes.
 func (w *writer) end() {
 	if w.status != 0 && !w.hijacked {
@@ -137,10 +139,14 @@ func (w *writer) end() {
 // breakOff aborts the response. The deadline keeps the rest from the client even if a middleware
 // outside recovers from the panic, as gin's Recovery does.
 func (w *writer) breakOff() {
+	w.stopWrites()
+	panic(http.ErrAbortHandler)
+}
+
+func (w *writer) stopWrites() {
 	if !w.hijacked {
 		_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(time.Unix(1, 0)) // not every writer has one
 	}
-	panic(http.ErrAbortHandler)
 }
 
 // FlushError is where a ResponseController flushes. It answers as the original does, with
@@ -150,9 +156,7 @@ func (w *writer) FlushError() error {
 	if !supports[http.Flusher](w.ResponseWriter) && !supports[interface{ FlushError() error }](w.ResponseWriter) {
 		return http.ErrNotSupported
 	}
-	if w.status == 0 && !w.over {
-		w.WriteHeader(http.StatusOK)
-	}
+	w.beginBody()
 	if !w.over {
 		if w.length == 0 || w.length > 0 && w.head || !hasBody(w.status) {
 			return nil // the headers are all of the response

@@ -56,8 +56,16 @@ func (w *writer) WriteHeaderNow() {
 	}
 }
 
+// beginBody leaves an implicit 200 to the lock, which does not trust it if the handler is cut short.
+func (w *writer) beginBody() {
+	if w.chosen || w.Status() != http.StatusOK {
+		w.WriteHeaderNow()
+	}
+	w.size = max(w.size, 0)
+}
+
 func (w *writer) Write(p []byte) (int, error) {
-	w.WriteHeaderNow()
+	w.beginBody()
 	n, err := w.locked.Write(p)
 	w.size += n
 	return n, err
@@ -68,7 +76,7 @@ func (w *writer) Written() bool                     { return w.size >= 0 }
 func (w *writer) Size() int                         { return w.size }
 
 func (w *writer) Flush() {
-	w.WriteHeaderNow()
+	w.beginBody()
 	_ = http.NewResponseController(w.locked).Flush()
 }
 

@@ -1,0 +1,61 @@
+package httpguard
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+
+	"github.com/holdfast-go/holdfast/guard"
+)
+
+// Track returns a middleware that makes each request running work of locks, as guard.Guard.Track does. A
+// shutdown then waits for the request and lets it take further locks. It takes no lock itself and sends
+// nothing to the store. Put it around the router, and stop the server with guard.Guard.ShutdownWith.
+//
+// A request that arrives once the Guard accepts no new work gets 503, on any route. If the shutdown runs out
+// of time it cancels the request's context. A handler that is cut short by that, or by a lock that was lost
+// or unreachable, does not answer 200 by default; see the package comment. Once the request has acquired a
+// lock, [Error] no longer says that it was not processed.
+//
+// A handler that never ends by itself, such as that of a WebSocket, holds up the shutdown until its
+// deadline. Let it return when the channel of guard.Name.Closed is closed, or leave its route untracked.
+//
+// Responses are not buffered. The handler's ResponseWriter has the same methods as under [New], so it is no
+// io.ReaderFrom. Of the options only [Respond] applies. Track panics as New does.
+func Track(locks *guard.Guard, opts ...Option) func(http.Handler) http.Handler {
+	if locks == nil {
+		panic("httpguard: Track: the guard is nil")
+	}
+	newRoute := routes(locks, nil, opts)
+	return func(next http.Handler) http.Handler { return tracker{newRoute(next)} }
+}
+
+type tracker struct{ *route }
+
+func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	ctx, done, err := m.locks.Track(r.Context())
+	if err != nil {
+		m.refuse(w, r, err)
+		return
+	}
+	defer done()
+	if !begun(r) {
+		ctx = context.WithValue(ctx, begunKey{}, trackedWork{ctx})
+	}
+	inner := r.WithContext(ctx)
+	defer handBack(r, inner)
+	before := maps.Clone(w.Header())
+	out := &writer{ResponseWriter: w, ctx: ctx, head: r.Method == http.MethodHead, over: true}
+	m.next.ServeHTTP(out.expose(), inner)
+
+	// What has nothing to do with locks is answered as it would be without this middleware.
+	cause := guard.Cause(ctx)
+	endedOutside := ended(r.Context()) && !errors.Is(cause, guard.ErrLost)
+	if cause == nil || endedOutside {
+		return
+	}
+	if err := out.unfinished(); err != nil {
+		m.retract(out, r, before, err)
+	}
+}
