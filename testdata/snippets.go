@@ -14,22 +14,24 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/casstore"
+	"github.com/holdfast-go/holdfast/middleware/grpcguard"
 )
 
 var (
-	ctx            context.Context
-	err            error
-	store          guard.Store
-	locks, orders  *guard.Guard
-	rdb            *redis.Client
-	db             *sql.DB
-	mux, debugMux  *http.ServeMux
-	payHandler     http.Handler
-	req            *http.Request
-	exporter       trace.SpanExporter
-	grpcServer     *grpc.Server
-	drain, answers context.Context
-	databaseURL    string
+	ctx           context.Context
+	err           error
+	store         guard.Store
+	locks, orders *guard.Guard
+	rdb           *redis.Client
+	db            *sql.DB
+	mux, debugMux *http.ServeMux
+	payHandler    http.Handler
+	req           *http.Request
+	exporter      trace.SpanExporter
+	server        *http.Server
+	rules         *grpcguard.Rules
+	drain         context.Context
+	databaseURL   string
 
 	work, reconcile func(context.Context) error
 

@@ -66,6 +66,7 @@ func serve(locks *guard.Guard, server *http.Server) error {
 			return nil
 		})
 	}
+	server.Handler = httpguard.Track(locks)(server.Handler)
 	start(server.ListenAndServe)
 	start(func() error { return job.Run(ctx, locks.Name("billing"), job.Every(billEvery), billAll(locks)) })
 	start(func() error { return guard.Lead(ctx, locks.Name("reconciler"), reconcile) })
@@ -76,11 +77,7 @@ func serve(locks *guard.Guard, server *http.Server) error {
 	// Kubernetes sends SIGKILL after 30 s. Work that is cancelled at 25 s has time to release its locks and to answer.
 	drain, cancel := context.WithTimeout(ctx, 25*time.Second)
 	defer cancel()
-	answers, cancel := context.WithTimeout(ctx, 28*time.Second)
-	defer cancel()
-	served := make(chan error)
-	go func() { served <- server.Shutdown(answers) }()
-	if err := errors.Join(locks.Shutdown(drain), <-served); err != nil {
+	if err := locks.ShutdownWith(drain, server.Shutdown); err != nil {
 		return err
 	}
 	return parts.Wait()
