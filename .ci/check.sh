@@ -50,7 +50,7 @@ api() { bash .ci/api.sh; }
 
 installs() { bash .ci/install.sh; }
 
-race() { cd "${1:?name a directory}" && list=$(packages -v "$timing") && test_race "$list" -timeout 10m; }
+race() { cd "${1:?name a directory}" && list=$(packages -v "$timing") && test_race "$list" -timeout 15m; }
 
 # One package at a time, with nothing else running and without the race detector:
 # that is what they bound.
