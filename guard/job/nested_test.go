@@ -194,3 +194,21 @@ func TestRunDueReturnsIfItsStartCannotBeSaved(t *testing.T) {
 		assert.Less(t, time.Since(f.start), 5*time.Minute)
 	})
 }
+
+func TestInTrackedWorkShutdownEndsRunButNotTheWaitOfRunDue(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		g := f.process()
+		ctx, done, err := g.Track(t.Context())
+		require.NoError(t, err)
+		defer done()
+		f.at("59m55s")
+		time.AfterFunc(time.Second, func() { assert.NoError(t, g.Shutdown(context.Background())) })
+		require.ErrorIs(t, job.Run(ctx, g.Name("other"), hourly, succeed), guard.ErrClosed)
+		_, err = job.RunDue(t.Context(), g.Name("report"), hourly, succeed)
+		require.ErrorIs(t, err, guard.ErrClosed)
+		require.Less(t, time.Since(f.start), time.Hour)
+		ran, err := job.RunDue(ctx, g.Name("report"), hourly, succeed)
+		require.NoError(t, err)
+		assert.True(t, ran)
+	})
+}

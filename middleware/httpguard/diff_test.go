@@ -18,6 +18,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
 // with makes a handler that sets a header, and then writes the parts; it flushes after a "\n".
@@ -76,6 +78,7 @@ func TestAResponseIsAsWithoutTheLock(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			locked := routed(byID(newLocks(t)), h.ServeHTTP)
+			tracked := httpguard.Track(inMemory(t))(h)
 			for _, request := range []string{"GET", "HEAD", "POST", "GET\r\nRange: bytes=5-9", "GET\r\nRange: bytes=500000-"} {
 				method, more, _ := strings.Cut(request, "\r\n")
 				request = fmt.Sprintf("%s /orders/42 HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: 4\r\n%s\r\n\r\nbody", method, more)
@@ -83,6 +86,7 @@ func TestAResponseIsAsWithoutTheLock(t *testing.T) {
 					request = strings.Replace(request, "\r\n\r\n\r\n", "\r\n\r\n", 1)
 				}
 				assert.Equal(t, wireOf(t, h, request), wireOf(t, locked, request), request)
+				assert.Equal(t, wireOf(t, h, request), wireOf(t, tracked, request), request)
 			}
 		})
 	}

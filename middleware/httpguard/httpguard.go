@@ -117,6 +117,7 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out := &writer{ResponseWriter: w, head: r.Method == http.MethodHead, read: read}
 	before := maps.Clone(w.Header())
 	var ran, ended, aborted bool
+	var unfinished *unfinishedError
 	err = guard.Do(r.Context(), name.Wait(m.patience(r.Context(), began, more)), func(ctx context.Context) error {
 		ran, out.ctx = true, ctx
 		inner := r.WithContext(context.WithValue(ctx, begunKey{}, true))
@@ -129,8 +130,14 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}()
 		aborted = m.run(out.expose(), inner)
 		ended = true
-		return out.unfinished()
+		if unfinished = out.unfinished(); unfinished != nil {
+			return unfinished.cause // Work around the route must not take a deadline for a lost lock.
+		}
+		return nil
 	})
+	if unfinished != nil {
+		err = &unfinishedError{err}
+	}
 	switch {
 	case aborted:
 		out.breakOff()

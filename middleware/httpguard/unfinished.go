@@ -26,7 +26,7 @@ func (e *unfinishedError) Unwrap() []error { return []error{e.cause, guard.ErrLo
 var errShortBody = errors.New("its body is shorter than its Content-Length")
 
 // unfinished returns an error if a handler that has just returned may have been cut short.
-func (w *writer) unfinished() error {
+func (w *writer) unfinished() *unfinishedError {
 	outlivedContext := w.provisional && ended(w.ctx) && !w.complete()
 	doubtful := w.status == 0 || w.short() || outlivedContext
 	if w.hijacked || !doubtful {
@@ -40,7 +40,7 @@ func (w *writer) unfinished() error {
 
 // unstorable is unfinished for a response that would be replayed, which must be whole even if nothing has
 // cut its handler short.
-func (w *writer) unstorable() error {
+func (w *writer) unstorable() *unfinishedError {
 	err := w.unfinished()
 	if err == nil && w.short() {
 		return &unfinishedError{errShortBody}

@@ -3,6 +3,7 @@ package lockpage_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -102,4 +103,24 @@ func TestHoldsThatWereCutShortAreNotUsual(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		require.NoError(t, locks.Close(t.Context()))
 	})
+}
+
+func TestAHolderIsNotShownAsWaitingForItsDetachedTask(t *testing.T) {
+	for shown, derive := range map[bool]func(context.Context) context.Context{true: context.WithoutCancel, false: guard.Detach} {
+		synctest.Test(t, func(t *testing.T) {
+			page := lockpage.New()
+			locks := newGuard(t, page)
+			learn(t, locks.Name("a"), time.Second)
+			hang := func(context.Context) error { time.Sleep(time.Hour); return nil }
+			go guard.Do(t.Context(), locks.Name("a"), hang)
+			synctest.Wait()
+			require.NoError(t, guard.Do(t.Context(), locks.Name("order"), func(ctx context.Context) error {
+				go guard.Do(derive(ctx), locks.Name("a"), hang)
+				time.Sleep(time.Minute)
+				assert.Equal(t, shown, strings.Contains(read(t, page, ""), "order is first in the queue"))
+				return nil
+			}))
+			require.NoError(t, locks.Close(t.Context()))
+		})
+	}
 }

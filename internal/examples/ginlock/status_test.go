@@ -38,3 +38,20 @@ func TestAnExplicit200IsTheHandlersChoice(t *testing.T) {
 		}
 	})
 }
+
+func TestHalfABodyWithoutAStatusIsNoSuccess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks, err := guard.New(memstore.New())
+		require.NoError(t, err)
+		router := gin.New()
+		router.POST("/:id", ginlock.On(httpguard.New(locks, httpguard.Int("id"))), func(c *gin.Context) {
+			c.Writer.WriteString("half")
+			<-c.Request.Context().Done()
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		w := httptest.NewRecorder()
+		router.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodPost, "/42", http.NoBody))
+		assert.Equal(t, http.StatusInternalServerError, w.Code)
+	})
+}

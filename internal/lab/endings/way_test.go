@@ -43,14 +43,25 @@ var ways = []way{
 		_, err := guard.Remember(ctx, g.Name("x"), day, func(ctx context.Context) (int, error) { return 1, fn(ctx) })
 		return err
 	}},
-	{"job", runJob},
-	{"httpguard.New", func(ctx context.Context, _ *world, g *guard.Guard, fn work) error {
-		return serve(ctx, httpguard.New(g, httpguard.Header("User"), httpguard.MaxWait(time.Minute)), fn)
+	{"job", runJob()},
+	{"httpguard.New", func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
+		return w.serve(ctx, lockRoute(g), fn)
 	}},
-	{"Idempotent", func(ctx context.Context, _ *world, g *guard.Guard, fn work) error {
-		return serve(ctx, httpguard.Idempotent(g, httpguard.Header("User"), day), fn)
+	{"tracked httpguard.New", func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
+		return w.serve(ctx, func(h http.Handler) http.Handler { return httpguard.Track(g)(lockRoute(g)(h)) }, fn)
+	}},
+	{"Idempotent", func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
+		return w.serve(ctx, httpguard.Idempotent(g, httpguard.Header("User"), day), fn)
 	}},
 	{"gRPC", callMethod},
+	{"tracked gRPC", func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
+		_, err := grpcguard.TrackUnary(g)(ctx, nil, nil, func(ctx context.Context, _ any) (any, error) { return nil, callMethod(ctx, w, g, fn) })
+		return err
+	}},
+}
+
+func lockRoute(g *guard.Guard) func(http.Handler) http.Handler {
+	return httpguard.New(g, httpguard.Header("User"), httpguard.MaxWait(time.Minute))
 }
 
 const day = 24 * time.Hour
@@ -68,25 +79,33 @@ func oncePer(ctx context.Context, w *world, g *guard.Guard, fn work) error {
 	return nil
 }
 
-func runJob(ctx context.Context, w *world, g *guard.Guard, fn work) error {
-	_, err := job.RunDue(ctx, g.Name("x"), job.Every(day), func(ctx context.Context, _ time.Time) error { return fn(ctx) }, job.CatchUp(day))
-	if state := w.job(g.Label()).State; state != job.Succeeded {
-		return cmp.Or(err, fmt.Errorf("the job is %q", state))
+func runJob(opts ...job.Option) func(context.Context, *world, *guard.Guard, work) error {
+	opts = append(opts, job.CatchUp(day))
+	return func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
+		_, err := job.RunDue(ctx, g.Name("x"), job.Every(day), func(ctx context.Context, _ time.Time) error { return fn(ctx) }, opts...)
+		if state := w.job(g.Label()).State; state != job.Succeeded {
+			return cmp.Or(err, fmt.Errorf("the job is %q", state))
+		}
+		return nil
 	}
-	return nil
 }
 
-// serve has a handler that writes nothing, which net/http takes for 200 whatever fn has returned.
+// serve has a handler that chooses no status, which net/http takes for 200 whatever fn has returned.
 // Its own errors, as opposed to those of locks and contexts, are the only ones that it answers.
-func serve(ctx context.Context, lock func(http.Handler) http.Handler, fn work) error {
+func (w *world) serve(ctx context.Context, lock func(http.Handler) http.Handler, fn work) error {
 	r, response := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", nil), httptest.NewRecorder()
 	r.Header.Set("User", "ann")
 	r.Header.Set("Idempotency-Key", "k")
-	lock(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	lock(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		if err := fn(r.Context()); errors.Is(err, errOwn) {
-			w.WriteHeader(http.StatusInternalServerError)
+			out.WriteHeader(http.StatusInternalServerError)
+		} else if err == nil && w.body != "" {
+			fmt.Fprint(out, w.body)
 		}
 	})).ServeHTTP(response, r)
+	if response.Code == http.StatusInternalServerError && response.Body.Len() == 0 {
+		return errOwn
+	}
 	if response.Code != http.StatusOK {
 		return fmt.Errorf("status %d", response.Code)
 	}

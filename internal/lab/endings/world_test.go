@@ -22,6 +22,7 @@ import (
 type link struct {
 	*memstore.Store
 	down atomic.Bool
+	trip time.Duration // of a request for a lock
 }
 
 func across[T any](k *link, request func() (T, error)) (none T, _ error) {
@@ -32,6 +33,13 @@ func across[T any](k *link, request func() (T, error)) (none T, _ error) {
 }
 
 func (k *link) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
+	if k.trip > 0 {
+		select {
+		case <-time.After(k.trip):
+		case <-ctx.Done():
+			return guard.Lease{}, ctx.Err()
+		}
+	}
 	return across(k, func() (guard.Lease, error) { return k.Store.Acquire(ctx, r) })
 }
 
@@ -59,6 +67,7 @@ type world struct {
 	link                    *link
 	first, second, operator *guard.Guard
 	cancel                  context.CancelFunc
+	body                    string // A handler that has finished writes it, unless it is empty.
 
 	panics   atomic.Bool // The step that is running panics at its end.
 	cutShort atomic.Bool // Some work has returned unfinished.

@@ -1,0 +1,108 @@
+package httpguard_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/middleware/httpguard"
+)
+
+// scripted returns a handler that takes the steps which script lists.
+func scripted(script string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		for step := range strings.FieldsSeq(script) {
+			map[string]func(){
+				"declare": func() { w.Header().Set("Content-Length", "8") },
+				"200":     func() { w.WriteHeader(http.StatusOK) },
+				"201":     func() { w.WriteHeader(http.StatusCreated) },
+				"write":   func() { io.WriteString(w, "half") },
+				"flush":   func() { http.NewResponseController(w).Flush() },
+				"outlive": func() { <-r.Context().Done() },
+			}[step]()
+		}
+	}
+}
+
+func TestOnlyAWholeResponseIsStored(t *testing.T) {
+	for script, want := range map[string]int{
+		"write":                       200,
+		"write outlive":               500,
+		"write outlive write":         500,
+		"outlive write":               200,
+		"200 write outlive":           200,
+		"declare write outlive write": 200,
+		"declare":                     500,
+		"declare write":               500,
+		"declare 201 write":           500,
+		"declare write flush":         500,
+	} {
+		t.Run(script, func(t *testing.T) {
+			for _, locked := range []bool{false, true} {
+				withService(t, 1, func(t *testing.T, s *service) {
+					handler := scripted(script)
+					if locked {
+						handler = httpguard.New(inMemory(t), httpguard.Header("User"))(handler).ServeHTTP
+					}
+					once, _ := s.replica(handler)
+					ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+					defer cancel()
+					answers(t, once, payment().WithContext(ctx), want)
+					repeat := answers(t, once, payment(), want)
+					assert.Equal(t, want == http.StatusOK, strings.Contains(repeat.Body.String(), "half"))
+				})
+			}
+		})
+	}
+}
+
+func TestAFlushedResponseThatIsCutShortBreaksOff(t *testing.T) {
+	withService(t, 1, func(t *testing.T, s *service) {
+		once, _ := s.replica(scripted("flush outlive"))
+		locked := httpguard.New(inMemory(t), httpguard.Header("User"))(scripted("flush outlive"))
+		limited := func() *http.Request {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			t.Cleanup(cancel)
+			return payment().WithContext(ctx)
+		}
+		answers(t, once, limited(), 500)
+		assert.PanicsWithValue(t, http.ErrAbortHandler, func() { locked.ServeHTTP(httptest.NewRecorder(), limited()) })
+
+		ctx, hangUp := context.WithCancel(t.Context())
+		time.AfterFunc(time.Second, hangUp)
+		assert.NotPanics(t, func() { locked.ServeHTTP(httptest.NewRecorder(), payment().WithContext(ctx)) })
+	})
+}
+
+// shutDownSoon begins a Shutdown after a second, which runs out of time after drain.
+func shutDownSoon(g *guard.Guard, drain time.Duration) {
+	time.AfterFunc(time.Second, func() {
+		ctx, cancel := context.WithTimeout(context.Background(), drain)
+		defer cancel()
+		_ = g.Shutdown(ctx)
+	})
+}
+
+func TestWhatAHandlerAnswersInTheGraceOfShutdown(t *testing.T) {
+	for script, want := range map[string]int{"outlive 201": 201, "outlive write": 200, "outlive": 500, "write outlive": 500} {
+		t.Run(script, func(t *testing.T) {
+			withService(t, 0, func(t *testing.T, s *service) {
+				g, err := guard.New(s.store)
+				require.NoError(t, err)
+				once, lock := httpguard.Idempotent(g, httpguard.Header("User"), time.Hour), httpguard.New(g, httpguard.Header("User"))
+				shutDownSoon(g, time.Second)
+				answers(t, httpguard.Track(g)(once(lock(scripted(script)))), payment(), want)
+				other, _ := s.replica(ok)
+				answers(t, other, payment(), want)
+			})
+		})
+	}
+}

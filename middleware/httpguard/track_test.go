@@ -1,0 +1,99 @@
+package httpguard_test
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/middleware/httpguard"
+)
+
+// inTurn returns a tracked handler that holds each of the names for a minute.
+func inTurn(g *guard.Guard, names ...string) http.Handler {
+	return httpguard.Track(g)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		for _, name := range names {
+			if err := guard.Do(r.Context(), g.Name(name), func(context.Context) error { time.Sleep(time.Minute); return nil }); err != nil {
+				httpguard.Error(w, r, err)
+				return
+			}
+		}
+	}))
+}
+
+func TestATrackedRequestFinishesDuringShutdownAndALaterOneIsRefused(t *testing.T) {
+	withService(t, 0, func(t *testing.T, _ *service) {
+		g := inMemory(t)
+		shutDownSoon(g, time.Hour)
+		answers(t, inTurn(g, "a", "b"), payment(), 200)
+		assert.Equal(t, "closed", problemIn(t, answers(t, inTurn(g), payment(), 503)).Code)
+	})
+}
+
+func TestATrackedRequestIsNotProcessedOnlyBeforeItsFirstLock(t *testing.T) {
+	withService(t, 0, func(t *testing.T, _ *service) {
+		g := inMemory(t, guard.NoWait())
+		lock, err := guard.Acquire(t.Context(), g.Name("ann"))
+		require.NoError(t, err)
+		defer lock.Release()
+		answers(t, inTurn(g, "ann", "free"), payment(), 409)
+		answers(t, inTurn(g, "free", "ann"), payment(), 500)
+		once, locked := httpguard.Idempotent(g, httpguard.Header("User"), time.Hour), httpguard.New(g, httpguard.Header("User"))
+		answers(t, httpguard.Track(g)(once(locked(scripted("201")))), payment(), 409)
+	})
+}
+
+func TestTrackAnswersOnlyForAHandlerThatTheGuardHasCutShort(t *testing.T) {
+	withService(t, 0, func(t *testing.T, _ *service) {
+		cancelled := func(script string) http.Handler {
+			g := inMemory(t)
+			shutDownSoon(g, time.Second)
+			return httpguard.Track(g)(scripted(script))
+		}
+		assert.Equal(t, "lost", problemIn(t, answers(t, cancelled("outlive"), payment(), 500)).Code)
+		answers(t, cancelled("outlive 201"), payment(), 201)
+		assert.PanicsWithValue(t, http.ErrAbortHandler, func() { cancelled("write outlive").ServeHTTP(httptest.NewRecorder(), payment()) })
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		assert.Empty(t, answers(t, cancelled("outlive"), payment().WithContext(ctx), 200).Body.String(), "a timeout outside answers")
+	})
+}
+
+func TestTrackKeepsTheAnswerOfAHandlerThatOutlivesTheLockOfItsKey(t *testing.T) {
+	withService(t, 0, func(t *testing.T, s *service) {
+		once, g, k := s.stoppable(func(http.ResponseWriter, *http.Request) { time.Sleep(time.Minute) })
+		time.AfterFunc(time.Second, func() { k.cut.Store(true) })
+		time.AfterFunc(50*time.Second, func() { k.cut.Store(false) })
+		answers(t, httpguard.Track(g)(once), payment(), 200)
+	})
+}
+
+func TestTrackHandsBackThePatternOfTheRouter(t *testing.T) {
+	mux, r := http.NewServeMux(), payment()
+	mux.Handle("POST /pay", scripted("201"))
+	answers(t, httpguard.Track(inMemory(t))(mux), r, 201)
+	assert.Equal(t, "POST /pay", r.Pattern)
+	assert.Panics(t, func() { httpguard.Track(nil) })
+}
+
+func BenchmarkTrack(b *testing.B) {
+	g, err := guard.New(memstore.New())
+	require.NoError(b, err)
+	bare := http.HandlerFunc(ok)
+	for name, h := range map[string]http.Handler{"bare": bare, "tracked": httpguard.Track(g)(bare)} {
+		b.Run(name, func(b *testing.B) {
+			r := payment()
+			b.ReportAllocs()
+			for b.Loop() {
+				h.ServeHTTP(httptest.NewRecorder(), r)
+			}
+		})
+	}
+}
