@@ -13,6 +13,7 @@ import (
 
 func TestTheJudgeFindsWrongBooks(t *testing.T) {
 	due := time.Date(2000, 1, 1, 1, 0, 0, 0, time.UTC)
+	outage := period{due.Add(-time.Minute), due.Add(-time.Second)}
 	for name, spoil := range map[string]func(*evidence){
 		"an invoice goes to the wrong account": func(ev *evidence) { ev.entries[0].Account = "99" },
 		"an invoice for no due time": func(ev *evidence) {
@@ -24,15 +25,27 @@ func TestTheJudgeFindsWrongBooks(t *testing.T) {
 		"the position is never saved": func(ev *evidence) {
 			ev.exports = []batch{{From: 0, To: 2}, {From: 0, To: 4}, {From: 0, To: 5}, {From: 0, To: 6}}
 		},
+		"a repeat without an event": func(ev *evidence) {
+			ev.history = append(ev.history, job.Attempt{State: job.Succeeded, Due: due, Number: 2, Began: due, Ended: due})
+		},
+		"a 5xx without an event":                    func(ev *evidence) { ev.serverErrors[0].period = period{due, due} },
+		"a 5xx in a deploy":                         func(ev *evidence) { ev.incidents[0].orderly = true },
 		"a due time is skipped":                     func(ev *evidence) { ev.inUse[0].until = due.Add(61 * time.Minute) },
 		"a run that lacks an invoice has succeeded": func(ev *evidence) { ev.entries = ev.entries[1:] },
-		"an abandoned run raises no alert":          func(ev *evidence) { ev.entries, ev.history[0].State = ev.entries[1:], job.Dead },
+		"an abandoned run raises no alert": func(ev *evidence) {
+			ev.entries, ev.history[0].State = ev.entries[1:], job.Dead
+			ev.incidents[0].until = due
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ev := &evidence{
-				history: []job.Attempt{{State: job.Succeeded, Due: due, Number: 1, Ended: due}},
+				history: []job.Attempt{{State: job.Succeeded, Due: due, Number: 1, Began: due, Ended: due}},
 				exports: []batch{{From: 0, To: accounts}, {From: accounts, To: accounts}},
 				inUse:   []schedule{{period{due.Add(-time.Minute), due.Add(time.Minute)}, time.Hour}},
+
+				incidents:    []incident{{period: outage}},
+				serverErrors: []serverError{{period: outage}},
+				allKnown:     true,
 			}
 			for i := range accounts {
 				ev.entries = append(ev.entries, entry{Kind: invoice, Account: strconv.Itoa(i), Ref: dueRef(due), Balance: 1})

@@ -13,24 +13,25 @@ type event struct {
 
 // lane has events that follow each other. Those of different lanes overlap.
 type lane struct {
-	pause  time.Duration // the longest one between two events
-	events []event
+	pause   time.Duration // the longest one between two events
+	orderly bool          // Its events are deploys.
+	events  []event
 }
 
 func (p *play) lanes() []lane {
 	return []lane{
-		{4 * p.ttl, []event{
+		{4 * p.ttl, false, []event{
 			{"an outage", p.world.outage},
 			{"a new password", func(d time.Duration, _ *rand.Rand) { p.world.rotatePassword(d) }},
 			{"a backup", func(d time.Duration, _ *rand.Rand) { p.world.backup(d) }},
 			{"a failover", func(time.Duration, *rand.Rand) { p.world.failover() }},
 		}},
-		{14 * p.ttl, []event{
+		{14 * p.ttl, true, []event{
 			{"a deploy", func(time.Duration, *rand.Rand) { p.deploy(false) }},
 			{"a new schedule", func(time.Duration, *rand.Rand) { p.deploy(true) }},
 		}},
-		{3 * p.ttl, []event{{"a kill", p.crash}, {"a freeze", p.pause}, {"a freeze", p.pause}}},
-		{10 * p.ttl, []event{{"slow handlers", func(d time.Duration, _ *rand.Rand) {
+		{3 * p.ttl, false, []event{{"a kill", p.crash}, {"a freeze", p.pause}, {"a freeze", p.pause}}},
+		{10 * p.ttl, false, []event{{"slow handlers", func(d time.Duration, _ *rand.Rand) {
 			p.ledger.slowness.Store(int64(2 * p.ttl))
 			time.Sleep(d)
 			p.ledger.slowness.Store(0)
@@ -50,10 +51,20 @@ func (p *play) deal(l lane, end time.Time, random *rand.Rand) {
 			}
 			time.Sleep(pause)
 			p.logf("%s (%v)", l.events[i].name, d.Round(time.Millisecond))
+			began := time.Now()
 			l.events[i].happen(d, random)
+			p.noteIncident(began, l.orderly)
 			p.logf("%s is over", l.events[i].name)
 		}
 	}
+}
+
+// beginCalmly has a time without events, and then a deploy alone. Afterwards events overlap so much that
+// they explain nearly everything.
+func (p *play) beginCalmly() {
+	time.Sleep(10 * p.ttl)
+	defer p.noteIncident(time.Now(), true)
+	p.deploy(false)
 }
 
 // with runs change when no other event has replica i.

@@ -22,6 +22,10 @@ type evidence struct {
 	exits    []string                  // of processes that nobody had asked to stop
 	every    map[string]time.Duration  // the job's interval in each process
 	inUse    []schedule
+
+	incidents    []incident
+	serverErrors []serverError
+	allKnown     bool // Nothing but the incidents has disturbed the service. On real servers a busy machine does too.
 }
 
 type period struct{ from, until time.Time }
@@ -82,6 +86,9 @@ func (ev *evidence) judge(exported int) findings {
 		f.add("the saved position is %d of %d entries", last.From, exported)
 	}
 	ev.judgeDueTimes(&f, invoiced)
+	if ev.allKnown {
+		ev.judgeFalseAlarms(&f)
+	}
 	return f
 }
 

@@ -27,8 +27,9 @@ type answer struct{ confirmed, refused bool }
 func (p *play) client(ctx context.Context, id int, random *rand.Rand) {
 	for n := 0; sleep(ctx, p.ttl/10) == nil; n++ {
 		e := entry{Kind: []kind{payment, payment, credit, refund}[n%4], Account: strconv.Itoa(random.IntN(accounts)), Ref: fmt.Sprint(id, "-", n)}
+		first := time.Now()
 		for range 4 {
-			a, final := p.request(ctx, p.balance(random), e)
+			a, final := p.request(ctx, p.balance(random), e, first)
 			p.note(func(ev *evidence) { ev.answers[e] = append(ev.answers[e], a) })
 			if e.Kind != payment || final && random.IntN(3) > 0 {
 				break
@@ -38,11 +39,19 @@ func (p *play) client(ctx context.Context, id int, random *rand.Rand) {
 	}
 }
 
-func (p *play) request(ctx context.Context, to *process, e entry) (a answer, final bool) {
+func (p *play) request(ctx context.Context, to *process, e entry, first time.Time) (a answer, final bool) {
 	ctx, cancel := context.WithTimeout(ctx, 3*p.ttl/2)
 	defer cancel()
+	noteError := func(status string) {
+		p.note(func(ev *evidence) {
+			ev.serverErrors = append(ev.serverErrors, serverError{period{first, time.Now()}, e, status})
+		})
+	}
 	if e.Kind == refund {
 		err := to.rpc.Invoke(metadata.AppendToOutgoingContext(ctx, "account", e.Account, "ref", e.Ref), refundMethod, &emptypb.Empty{}, &emptypb.Empty{})
+		if isServerError(status.Convert(err)) {
+			noteError(err.Error())
+		}
 		return answer{err == nil, status.Code(err) == codes.Aborted}, true
 	}
 	r, _ := http.NewRequestWithContext(ctx, http.MethodPost, fmt.Sprintf("%s/accounts/%s/%s?ref=%s", to.url, e.Account, e.Kind, e.Ref), nil)
@@ -50,7 +59,18 @@ func (p *play) request(ctx context.Context, to *process, e entry) (a answer, fin
 		r.Header.Set("Idempotency-Key", e.Ref)
 	}
 	code, _ := send(to.web, r, nil)
+	if code >= http.StatusInternalServerError {
+		noteError(strconv.Itoa(code))
+	}
 	return answer{code == http.StatusOK, code == http.StatusConflict && e.Kind == credit}, code == http.StatusOK || code == http.StatusInternalServerError
+}
+
+// isServerError leaves out an UNAVAILABLE without details, which the client makes for a closed port.
+func isServerError(st *status.Status) bool {
+	if st.Code() == codes.Unavailable {
+		return len(st.Details()) > 0
+	}
+	return st.Code() == codes.Internal || st.Code() == codes.Unknown
 }
 
 // monitor reads the metrics of one replica, and through it the job's history, until ctx ends.

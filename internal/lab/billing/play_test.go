@@ -87,6 +87,10 @@ func (p *play) run(seed uint64, length time.Duration) findings {
 	for id := range 3 {
 		clients.Go(func() { p.client(ctx, id, rand.New(rand.NewPCG(seed, uint64(100+id)))) })
 	}
+	if _, inVirtualTime := p.world.(*virtual); inVirtualTime {
+		p.note(func(ev *evidence) { ev.allKnown = true })
+		p.beginCalmly()
+	}
 	end := time.Now().Add(length)
 	for i, lane := range p.lanes() {
 		lanes.Go(func() { p.deal(lane, end, rand.New(rand.NewPCG(seed, uint64(i)))) })
@@ -130,6 +134,7 @@ func (p *play) await(check func() findings) findings {
 func (p *play) leaveAlone(i int) findings {
 	alone := p.fleet[i].Load()
 	p.logf("%s is left alone", alone.Name)
+	defer p.noteIncident(time.Now(), false)
 	p.only.Store(alone)
 	defer p.only.Store(nil)
 	for j := range replicas {

@@ -67,7 +67,7 @@ func (s *service) run(stopping context.Context, webPort, rpcPort net.Listener) e
 	if err != nil {
 		return err
 	}
-	web := &http.Server{Handler: s.routes(), ReadHeaderTimeout: 10 * s.TTL}
+	web := &http.Server{Handler: httpguard.Track(s.locks)(s.routes()), ReadHeaderTimeout: 10 * s.TTL}
 	ctx := context.WithoutCancel(stopping)
 	stopping, stop := context.WithCancelCause(stopping)
 	defer stop(nil)
@@ -83,9 +83,7 @@ func (s *service) run(stopping context.Context, webPort, rpcPort net.Listener) e
 	<-stopping.Done()
 	drain, cancel := context.WithTimeout(ctx, s.TTL/3) // Some runs take longer.
 	defer cancel()
-	parts.Go(func() { web.Shutdown(ctx) })
-	parts.Go(rpc.GracefulStop)
-	if err := s.locks.Shutdown(drain); err != nil {
+	if err := s.locks.ShutdownWith(drain, web.Shutdown, func(context.Context) error { rpc.GracefulStop(); return nil }); err != nil {
 		s.log.Warn("shutdown", "error", err)
 	}
 	parts.Wait()
@@ -148,7 +146,7 @@ func (s *service) rpcServer() (*grpc.Server, error) {
 		md, _ := metadata.FromIncomingContext(ctx)
 		return &emptypb.Empty{}, s.book(ctx, entry{Kind: refund, Account: md["account"][0], Ref: md["ref"][0]})
 	}
-	server := grpc.NewServer(rules.ServerOptions()...)
+	server := grpc.NewServer(grpc.ChainUnaryInterceptor(grpcguard.TrackUnary(s.locks), rules.UnaryServer()))
 	server.RegisterService(&grpc.ServiceDesc{ServiceName: "billing.v1.Accounts", Methods: []grpc.MethodDesc{{
 		MethodName: "Refund",
 		Handler: func(_ any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
@@ -174,7 +172,22 @@ func (s *service) invoiceAll(ctx context.Context, due time.Time) error {
 	if failed > 0 {
 		return fmt.Errorf("%d accounts were not invoiced", failed)
 	}
+	if due.UnixNano()/int64(s.Every)%3 == 0 {
+		return s.remind(ctx)
+	}
 	return nil
+}
+
+// remind has more customers than fit into its own timeout, which often ends during the request for a lock.
+// The run has then failed, and must not be repeated.
+func (s *service) remind(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, s.TTL/100)
+	defer cancel()
+	for customer := 0; ; customer++ {
+		if err := guard.Do(ctx, s.locks.Name("reminder", strconv.Itoa(customer)), func(context.Context) error { return nil }); err != nil {
+			return err
+		}
+	}
 }
 
 func dueRef(due time.Time) string { return due.UTC().Format(time.RFC3339Nano) }
