@@ -41,7 +41,7 @@ type call struct {
 	counted  bool // in core.busy
 	atOnce   bool // refused without a wait, or with a short one that it did not ask for
 
-	progressed atomic.Bool // A call inside the work has acquired its lock.
+	progressed atomic.Bool // A call inside the work has begun its own work.
 
 	// Guard.mu
 	begun    bool // the work may have begun

@@ -26,12 +26,12 @@ const maxNested = 64
 // runUnder acquires the names in their order, runs fn under all of them, and releases them.
 func runUnder(ctx context.Context, names []Name, fn func(context.Context) error) (ran bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	together := &plan{group: &group{calls: make(map[string]*call, len(names)), cancel: cancel}}
 	together.group.lost, together.group.lose = context.WithCancelCause(context.Background())
 	var calls []*call
 	returned := false
 	defer func() {
-		cancel(nil)
 		if err = finishAll(calls, returned, err); together.group.last != nil { // The work began, and may have panicked.
 			for _, c := range calls {
 				c.noteEnd(err)
@@ -53,6 +53,7 @@ func runUnder(ctx context.Context, names []Name, fn func(context.Context) error)
 	fenced, stop := context.WithCancel(fencedBy(last.work, calls)) // Done and Err need not pass each grant.
 	defer stop()
 	last.work, together.group.last = fenced, last
+	last.noteProgress()
 	err = fn((*work)(last))
 	returned = true
 	return true, err

@@ -179,6 +179,13 @@ func (c *call) noteTrouble(err error) {
 // noteGrant tells the work around c that c has its lock.
 func (c *call) noteGrant() {
 	c.outer.clearOutage(c.guard.keyOf("", c.name), c.began, c)
+	if c.plan.group == nil { // The work of a group begins only once it has all its locks.
+		c.noteProgress()
+	}
+}
+
+// noteProgress tells all work around c that c's own work begins.
+func (c *call) noteProgress() {
 	for outer := c.outer; outer != nil && !outer.progressed.Load(); outer = outer.outer {
 		outer.progressed.Store(true)
 	}

@@ -26,6 +26,7 @@ var (
 	db            *sql.DB
 	mux, debugMux *http.ServeMux
 	payHandler    http.Handler
+	w             http.ResponseWriter
 	req           *http.Request
 	exporter      trace.SpanExporter
 	server        *http.Server

@@ -17,7 +17,7 @@ func IsKey(key any) bool {
 // ProgressKey is the key under which package guard answers [Progressed].
 type ProgressKey struct{ Key }
 
-// Progressed reports whether a call inside the work that got ctx has acquired its lock. From then on
+// Progressed reports whether a call inside the work that got ctx has begun its own work. From then on
 // nobody may tell a client that its request was not processed.
 func Progressed(ctx context.Context) bool {
 	progressed, _ := ctx.Value(ProgressKey{}).(bool)

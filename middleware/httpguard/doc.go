@@ -52,7 +52,8 @@
 // Any other response is kept if the lease stood, also after guard.Guard.Shutdown has cancelled the handler.
 // So a stream that is meant to end at its deadline calls WriteHeader first. A handler that gives up after
 // WriteHeader, or in the middle of its body because of an inner lock, has to panic with
-// [http.ErrAbortHandler]. Note that echo, and many wrappers of the ResponseWriter, call WriteHeader for it.
+// [http.ErrAbortHandler]. Wrappers of the ResponseWriter often call WriteHeader for the handler, so put
+// compression outside these middlewares, and use the manual's adapters with gin and echo.
 //
 // # Lost leases
 //

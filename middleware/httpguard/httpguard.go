@@ -142,6 +142,7 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case aborted:
 		out.breakOff()
 	case err == nil:
+		noteFinished(r)
 		out.end()
 	case !ran:
 		m.refuse(w, r, err)

@@ -162,6 +162,7 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body []b
 	default:
 		c.finish(c.completed(out.response()))
 	}
+	noteFinished(r)
 	out.send()
 }
 

@@ -83,9 +83,18 @@ func newCapture(ctx context.Context, w http.ResponseWriter) *capture {
 	return &capture{out: writer{ResponseWriter: w, ctx: ctx}, before: w.Header().Clone()}
 }
 
-func (c *capture) Header() http.Header         { return c.out.Header() }
-func (c *capture) WriteHeader(status int)      { c.out.WriteHeader(status) }
-func (c *capture) Write(p []byte) (int, error) { return c.out.Write(p) }
+func (c *capture) Header() http.Header    { return c.out.Header() }
+func (c *capture) WriteHeader(status int) { c.out.WriteHeader(status) }
+
+// Write lets a body of known length reach its end although the client has left. Otherwise the outcome of a
+// handler that was only sending its result would be unknown.
+func (c *capture) Write(p []byte) (int, error) {
+	n, err := c.out.Write(p)
+	if accepted := n == len(p); accepted && c.out.length > 0 {
+		return n, nil
+	}
+	return n, err
+}
 
 // Flush fixes the status and headers, but sends nothing yet.
 func (c *capture) Flush() {

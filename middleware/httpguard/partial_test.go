@@ -2,6 +2,7 @@ package httpguard_test
 
 import (
 	"context"
+	"crypto/rand"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -82,6 +83,29 @@ func TestAFlushedResponseThatIsCutShortBreaksOff(t *testing.T) {
 	})
 }
 
+// hungUp is the connection of a client that has left.
+type hungUp struct{ http.ResponseWriter }
+
+func (hungUp) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
+
+func TestALargeResponseIsUnknownOnlyIfTheHandlerLeftItIncomplete(t *testing.T) {
+	for length, want := range map[string]int{"200000": http.StatusGone, "200001": http.StatusInternalServerError} {
+		withService(t, 1, func(t *testing.T, s *service) {
+			once, _ := s.replica(func(w http.ResponseWriter, _ *http.Request) {
+				w.Header().Set("Content-Length", length)
+				io.CopyN(w, rand.Reader, 200_000)
+			})
+			first := func() { once.ServeHTTP(hungUp{httptest.NewRecorder()}, payment()) }
+			if want == http.StatusGone {
+				first()
+			} else {
+				assert.PanicsWithValue(t, http.ErrAbortHandler, first)
+			}
+			answers(t, once, payment(), want)
+		})
+	}
+}
+
 // shutDownSoon begins a Shutdown after a second, which runs out of time after drain.
 func shutDownSoon(g *guard.Guard, drain time.Duration) {
 	time.AfterFunc(time.Second, func() {
@@ -92,7 +116,7 @@ func shutDownSoon(g *guard.Guard, drain time.Duration) {
 }
 
 func TestWhatAHandlerAnswersInTheGraceOfShutdown(t *testing.T) {
-	for script, want := range map[string]int{"outlive 201": 201, "outlive write": 200, "outlive": 500, "write outlive": 500} {
+	for script, want := range map[string]int{"outlive 201": 201, "outlive 200": 200, "outlive write": 200, "outlive": 500, "write outlive": 500} {
 		t.Run(script, func(t *testing.T) {
 			withService(t, 0, func(t *testing.T, s *service) {
 				g, err := guard.New(s.store)

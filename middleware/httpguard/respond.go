@@ -74,12 +74,14 @@ const docs = "https://pkg.go.dev/github.com/holdfast-go/holdfast/"
 func problemOf(r *http.Request, err error) problem {
 	var lack *lackError
 	silent, _ := errors.AsType[*unfinishedError](err)
-	switch gone := errors.Is(err, context.Canceled); {
+	gone := errors.Is(err, context.Canceled)
+	cutByShutdown := (gone || errors.Is(err, guard.ErrClosed)) && errors.Is(context.Cause(r.Context()), guard.ErrClosed)
+	switch {
 	case errors.Is(err, errStopped): // while it waited, whatever the cause says
 		return unavailable("guard#ErrClosed", "closed")
 	case clientLeft(r, err):
 		return problem{Status: statusClientGone}
-	case silent != nil && !errors.Is(silent.cause, guard.ErrLost), gone && begun(r) && errors.Is(context.Cause(r.Context()), guard.ErrClosed):
+	case silent != nil && !errors.Is(silent.cause, guard.ErrLost), cutByShutdown && begun(r):
 		return problem{docs + "guard#ErrLost", "Outcome unknown", http.StatusInternalServerError, unfinishedDetail, "lost", 0}
 	case errors.Is(err, fence.ErrStale) && fromClient(r, err):
 		return problem{docs + "fence#ErrStale", "Stale fencing token", http.StatusPreconditionFailed,
@@ -137,10 +139,8 @@ func mistake(err error) problem {
 	return p
 }
 
-// begunKey leads to a bool, or under [Track] to a trackedWork.
+// begunKey leads to a bool, or under [Track] to a *trackedWork.
 type begunKey struct{ scope.Key }
-
-type trackedWork struct{ ctx context.Context }
 
 // begun reports whether r is the request of a handler that runs under its lock, or a tracked request that
 // has acquired one.
@@ -148,7 +148,7 @@ func begun(r *http.Request) bool {
 	switch v := r.Context().Value(begunKey{}).(type) {
 	case bool:
 		return v
-	case trackedWork:
+	case *trackedWork:
 		return scope.Progressed(v.ctx)
 	}
 	return false

@@ -44,6 +44,11 @@ func TestATrackedRequestIsNotProcessedOnlyBeforeItsFirstLock(t *testing.T) {
 		defer lock.Release()
 		answers(t, inTurn(g, "ann", "free"), payment(), 409)
 		answers(t, inTurn(g, "free", "ann"), payment(), 500)
+		for second, want := range map[string]int{"ann": 409, "free": 500} {
+			answers(t, httpguard.Track(g)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				httpguard.Error(w, r, guard.All(r.Context(), []guard.Name{g.Name("a"), g.Name(second)}, func(context.Context) error { return guard.ErrHeld }))
+			})), payment(), want)
+		}
 		once, locked := httpguard.Idempotent(g, httpguard.Header("User"), time.Hour), httpguard.New(g, httpguard.Header("User"))
 		answers(t, httpguard.Track(g)(once(locked(scripted("201")))), payment(), 409)
 	})
@@ -58,12 +63,32 @@ func TestTrackAnswersOnlyForAHandlerThatTheGuardHasCutShort(t *testing.T) {
 		}
 		assert.Equal(t, "lost", problemIn(t, answers(t, cancelled("outlive"), payment(), 500)).Code)
 		answers(t, cancelled("outlive 201"), payment(), 201)
-		assert.PanicsWithValue(t, http.ErrAbortHandler, func() { cancelled("write outlive").ServeHTTP(httptest.NewRecorder(), payment()) })
+		answers(t, cancelled("outlive 200"), payment(), 500)
+		assert.Equal(t, "half", answers(t, cancelled("outlive 200 write"), payment(), 200).Body.String())
+		assert.PanicsWithValue(t, http.ErrAbortHandler, func() { cancelled("200 write outlive").ServeHTTP(httptest.NewRecorder(), payment()) })
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		assert.Empty(t, answers(t, cancelled("outlive"), payment().WithContext(ctx), 200).Body.String(), "a timeout outside answers")
 	})
+}
+
+func TestARequestThatShutdownCancelsAfterItsFirstStepIsLost(t *testing.T) {
+	for name, route := range map[string]func(*guard.Guard) http.Handler{
+		"while it waits": func(g *guard.Guard) http.Handler { return inTurn(g, "a", "taken") },
+		"behind TimeoutHandler": func(g *guard.Guard) http.Handler {
+			return httpguard.Track(g)(http.TimeoutHandler(inTurn(g, "a", "b"), time.Hour, ""))
+		},
+	} {
+		withService(t, 0, func(t *testing.T, _ *service) {
+			g := inMemory(t)
+			lock, err := guard.Acquire(t.Context(), g.Name("taken"))
+			require.NoError(t, err)
+			defer lock.Release()
+			shutDownSoon(g, 90*time.Second)
+			assert.Equal(t, "lost", problemIn(t, answers(t, route(g), payment(), 500)).Code, name)
+		})
+	}
 }
 
 func TestTrackKeepsTheAnswerOfAHandlerThatOutlivesTheLockOfItsKey(t *testing.T) {

@@ -95,8 +95,7 @@ func (m *route) retract(out *writer, r *http.Request, before http.Header, err er
 		noteLost(r)
 		m.respond(w, r, err)
 		out.ResponseWriter, out.over = answered{}, true
-	case clientLeft(r, err), errors.Is(err, errShortBody):
-		// Streams and downloads often end so, and a recovery outside would log each panic.
+	case clientLeft(r, err): // Streams and downloads often end so, and a recovery outside would log each panic.
 		out.stopWrites()
 	default:
 		out.breakOff()

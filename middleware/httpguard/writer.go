@@ -31,6 +31,7 @@ type writer struct {
 	over     bool // what is written from now on is sent as it comes
 
 	ctx         context.Context // of the handler
+	tracked     bool            // It is the writer of Track, which buffers only a response that begins after a cancellation.
 	provisional bool            // The status is an implicit 200 from before ctx ended, so the work may have gone on.
 }
 
@@ -47,6 +48,9 @@ func (w *writer) WriteHeader(status int) {
 
 func (w *writer) setStatus(status int) {
 	w.status, w.length = status, contentLength(w.Header())
+	if w.tracked && cancelledByGuard(w.ctx) {
+		w.over = false
+	}
 	if w.over {
 		w.sent = true
 	} else {
@@ -133,7 +137,7 @@ func (w *writer) end() {
 	if w.status != 0 && !w.hijacked {
 		_ = w.send(0) // the client may be gone
 	}
-	w.over = true
+	w.over, w.tracked = true, false
 }
 
 // breakOff aborts the response. The deadline keeps the rest from the client even if a middleware

@@ -7,7 +7,7 @@ import (
 	"github.com/labstack/echo/v4"
 )
 
-// On makes a middleware for routes of echo from one that httpguard.New returned. Unlike
+// On makes a middleware for routes of echo from one that httpguard.New or Track returned. Unlike
 // echo.WrapMiddleware it hands on the path values, and has errors answered under the lock.
 func On(lock func(http.Handler) http.Handler) echo.MiddlewareFunc {
 	return func(next echo.HandlerFunc) echo.HandlerFunc {
@@ -22,7 +22,7 @@ func On(lock func(http.Handler) http.Handler) echo.MiddlewareFunc {
 			}()
 			lock(http.HandlerFunc(func(inner http.ResponseWriter, r *http.Request) {
 				c.SetRequest(r)
-				c.SetResponse(echo.NewResponse(inner, c.Echo()))
+				c.SetResponse(newResponse(inner, c.Echo()))
 				if err = next(c); err != nil {
 					c.Error(err)
 				}
@@ -31,3 +31,23 @@ func On(lock func(http.Handler) http.Handler) echo.MiddlewareFunc {
 		}
 	}
 }
+
+// unchosen is what echo passes to WriteHeader for a handler that writes without a status.
+const unchosen = -1
+
+// newResponse leaves an implicit 200 to the lock, which does not trust it if the handler is cut short.
+func newResponse(w http.ResponseWriter, e *echo.Echo) *echo.Response {
+	response := echo.NewResponse(w, e)
+	response.Status = unchosen
+	response.Before(func() {
+		if response.Status == unchosen {
+			response.Status, response.Writer = http.StatusOK, withoutStatus{response.Writer}
+		}
+	})
+	return response
+}
+
+type withoutStatus struct{ http.ResponseWriter }
+
+func (withoutStatus) WriteHeader(int)               {}
+func (w withoutStatus) Unwrap() http.ResponseWriter { return w.ResponseWriter }

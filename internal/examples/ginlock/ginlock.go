@@ -9,7 +9,7 @@ import (
 	"github.com/gin-gonic/gin"
 )
 
-// On makes a middleware for routes of gin from one that httpguard.New or Idempotent returned.
+// On makes a middleware for routes of gin from one that httpguard.New, Idempotent or Track returned.
 func On(lock func(http.Handler) http.Handler) gin.HandlerFunc {
 	return func(c *gin.Context) {
 		r, w := c.Request, c.Writer
@@ -45,7 +45,7 @@ type writer struct {
 }
 
 func (w *writer) WriteHeader(status int) {
-	w.chosen = true
+	w.chosen = w.chosen || status > 0 // gin passes -1 for a server-sent event.
 	w.ResponseWriter.WriteHeader(status)
 }
 

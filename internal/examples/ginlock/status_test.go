@@ -45,7 +45,7 @@ func TestHalfABodyWithoutAStatusIsNoSuccess(t *testing.T) {
 		require.NoError(t, err)
 		router := gin.New()
 		router.POST("/:id", ginlock.On(httpguard.New(locks, httpguard.Int("id"))), func(c *gin.Context) {
-			c.Writer.WriteString("half")
+			c.SSEvent("paid", 1)
 			<-c.Request.Context().Done()
 		})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
