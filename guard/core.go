@@ -19,6 +19,7 @@ type core struct {
 	renewer              renew.Renewer
 	acquiring, releasing renew.Gate
 	latency              atomic.Int64 // of the last acquisition that the store answered, in ns
+	steadyLatency        atomic.Int64 // It is the lower of the last two, so that one slow answer hides no outage.
 	unanswered           unanswered
 	hasSaved             atomic.Bool     // The Saver has accepted a lease, so no layer hides leases from it.
 	closed               <-chan struct{} // since Close or Shutdown was called

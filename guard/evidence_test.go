@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -99,6 +100,50 @@ func TestATimeLimitInterruptsOnlyWithEvidenceOfAnOutage(t *testing.T) {
 	}
 }
 
+func TestACallBehindAnUnansweredFirstRequestSeesTheOutage(t *testing.T) {
+	insideWork(t, 0, func(ctx context.Context, t *testing.T, g *guard.Guard, store *faults) {
+		store.mode.Store(frozen)
+		started(func() error { return guard.Do(t.Context(), g.Name("a"), nothing) })
+		assert.Equal(t, guard.Interrupted, guard.Classify(ctx, doWithin(ctx, time.Second, g.Name("a"))))
+	})
+}
+
+func TestOneSlowAnswerHidesNoOutage(t *testing.T) {
+	insideWork(t, 0, func(ctx context.Context, t *testing.T, g *guard.Guard, store *faults) {
+		store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+			time.Sleep(2 * time.Second)
+			return store.Store.Acquire(ctx, r)
+		}
+		require.NoError(t, guard.Do(ctx, g.Name("a"), nothing))
+		store.mode.Store(frozen)
+		assert.Equal(t, guard.Interrupted, guard.Classify(ctx, doWithin(ctx, time.Second, g.Name("a"))))
+	})
+}
+
+// slowReads is a store that answers no read before the caller's deadline.
+type slowReads struct{ *memstore.Store }
+
+func (slowReads) Load(ctx context.Context, _ guard.Lease) (guard.Saved, error) {
+	return guard.Saved{}, hang(ctx)
+}
+
+func TestUnansweredReadsAddUpUntilARenewalIsAnswered(t *testing.T) {
+	for pause, want := range map[time.Duration]error{0: guard.ErrUnavailable, time.Minute: nil} {
+		bubble(t, func(t *testing.T) {
+			n := newGuard(t, slowReads{memstore.New()}).Name("a")
+			assert.ErrorIs(t, guard.Do(t.Context(), n, func(ctx context.Context) error {
+				for range 10 {
+					limited, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+					_, _, _ = guard.Load[int](limited, n)
+					cancel()
+					time.Sleep(pause)
+				}
+				return guard.Cause(ctx)
+			}), want)
+		})
+	}
+}
+
 func TestWaitsThatOverlapCountOnce(t *testing.T) {
 	insideWork(t, time.Millisecond, func(ctx context.Context, t *testing.T, g *guard.Guard, store *faults) {
 		store.mode.Store(frozen)
@@ -161,6 +206,10 @@ func TestPermanentDeclaresAFailureAfterAnOutage(t *testing.T) {
 			return retry.Permanent(errWork)
 		})
 		require.ErrorIs(t, err, errWork)
+		require.Error(t, guard.All(ctx, []guard.Name{g.Name("a"), g.Name("b")}, func(ctx context.Context) error {
+			meetOutage(ctx, t, store, g.Name("optional"))
+			return retry.Permanent(errWork)
+		}))
 		assert.NoError(t, guard.Cause(ctx), "the outage is passed on")
 	})
 }

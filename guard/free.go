@@ -134,8 +134,7 @@ func (g *core) admit(ctx context.Context, r *Request, sent time.Time) (l Lease, 
 	l, err = g.store.Acquire(ctx, *r)
 	if err == nil || errors.Is(err, ErrHeld) {
 		trip = max(time.Since(sent), 1)
-		g.latency.Store(int64(trip))
-		g.unanswered.reset()
+		g.noteLatency(trip)
 	}
 	if err == nil && g.renewer.Overload() != nil { // The request was sent before the overload showed.
 		g.mu.Lock()

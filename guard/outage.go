@@ -20,6 +20,9 @@ func (e *outageError) Error() string {
 	if e.address != "" {
 		from = " from " + e.address
 	}
+	if e.unproven {
+		from += " (too short a wait to show an outage)"
+	}
 	if e.cause == nil {
 		return fmt.Sprintf("%v: no answer about %q within %v%s", ErrUnavailable, e.name, took, from)
 	}

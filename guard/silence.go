@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -39,6 +40,13 @@ func (u *unanswered) reset() {
 	}
 }
 
+// noteLatency records that the store has answered an acquisition after trip.
+func (g *core) noteLatency(trip time.Duration) {
+	previous := time.Duration(g.latency.Swap(int64(trip)))
+	g.steadyLatency.Store(int64(min(cmp.Or(previous, trip), trip)))
+	g.unanswered.reset()
+}
+
 // provesOutage notes that the caller with ctx gives up on an answer that the store has owed since a
 // time. It reports whether the store has been silent for as long as a healthy one would not be:
 // usual, or more on a slow link.
@@ -48,7 +56,7 @@ func (g *core) provesOutage(ctx context.Context, since time.Time, usual time.Dur
 		until = deadline // On a busy machine the caller wakes up late, which is not the store's fault.
 	}
 	silence := max(until.Sub(since), g.unanswered.add(since, until))
-	return silence >= g.attemptLimit(usual)
+	return silence >= max(usual, min(3*time.Duration(g.steadyLatency.Load()), answerIn))
 }
 
 // atDeadline adds ctx's error to a failure that ctx's deadline has caused. A client that copies the deadline

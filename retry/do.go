@@ -14,6 +14,9 @@ import (
 // Permanent marks err as one that no further attempt would mend: [Do] and
 // [Value] return at once. It returns nil for nil. The mark is that of
 // backoff/v4.
+//
+// For guard.Classify the mark says that the work has failed by itself, whatever outage it met on the way.
+// Do and Value remove the mark, so apply it to what the work itself returns.
 func Permanent(err error) error { return backoff.Permanent(err) }
 
 // Do calls fn until it returns nil, and pauses as p says in between. It returns
