@@ -211,7 +211,7 @@ func (c *call) noAnswer() error {
 	}
 	proven := g.provesOutage(c.ctx, c.line.owedSince(), silentFor)
 	if !proven && c.ctx.Err() != nil {
-		return nil
+		return nil //nolint:nilerr // The caller reports the error of the context.
 	}
 	return &outageError{name: c.name, address: g.address, took: time.Since(c.began), unproven: !proven}
 }

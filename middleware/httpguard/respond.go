@@ -44,8 +44,8 @@ type problem struct {
 // [ErrBadRequest] too. Otherwise it counts as a lost lease, and so does a context that ended
 // because the lease was lost. Unknown errors give 500. Inside a handler that runs under a lock,
 // errors that normally give 409 or 503 give 500 too: those statuses promise that the request was
-// not processed, but the handler has already begun. The same is true under [Track] once the request
-// has acquired a lock.
+// not processed, but the handler has already begun. The same is true under [Track] once any work of
+// the request has begun under a lock.
 func Error(w http.ResponseWriter, r *http.Request, err error) {
 	p := problemOf(r, err)
 	if p.Code == "lost" || p.Code == "fence_stale" && p.Status == http.StatusInternalServerError {
@@ -143,7 +143,7 @@ func mistake(err error) problem {
 type begunKey struct{ scope.Key }
 
 // begun reports whether r is the request of a handler that runs under its lock, or a tracked request that
-// has acquired one.
+// has begun work under one.
 func begun(r *http.Request) bool {
 	switch v := r.Context().Value(begunKey{}).(type) {
 	case bool:

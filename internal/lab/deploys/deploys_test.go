@@ -41,7 +41,7 @@ func TestNoAcceptedRequestIsCutOrRefused(t *testing.T) {
 }
 
 func TestEachPartOfTheRecipeIsNeeded(t *testing.T) {
-	sideBySide := func(g *guard.Guard, ctx context.Context, stops ...func(context.Context) error) error { //nolint:revive // It has the form of a method.
+	sideBySide := func(g *guard.Guard, ctx context.Context, stops ...func(context.Context) error) error {
 		var servers sync.WaitGroup
 		defer servers.Wait()
 		for _, stop := range stops {
