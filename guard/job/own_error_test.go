@@ -36,6 +36,22 @@ func TestTheErrorOfTheJobDecidesAboutRetryAfterAnInnerMaxHold(t *testing.T) {
 	}
 }
 
+func TestRetryTakesOverAfterALostInnerLockIfTheJobReturnsItsOwnError(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		account := f.process().Name("account")
+		f.run(hourly, func(ctx context.Context, _ time.Time) error {
+			if guard.Do(ctx, account, forAMinute) != nil {
+				return errStep
+			}
+			return nil
+		}, job.MaxInterruptions(1), job.Retry(retry.Constant(time.Minute)))
+		f.at("1h1s")
+		f.takeAway("account")
+		f.at("1h30m")
+		assert.Equal(t, []string{"01:00 dead 1", "01:00 succeeded 2"}, f.history())
+	})
+}
+
 func TestARunDueWithNothingToDoClearsTheOutageOfAnEarlierOne(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		m := f.member()

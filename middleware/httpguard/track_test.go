@@ -95,7 +95,10 @@ func TestTrackKeepsTheAnswerOfAHandlerThatOutlivesTheLockOfItsKey(t *testing.T) 
 	withService(t, 0, func(t *testing.T, s *service) {
 		once, g, k := s.stoppable(func(http.ResponseWriter, *http.Request) { time.Sleep(time.Minute) })
 		time.AfterFunc(time.Second, func() { k.cut.Store(true) })
-		time.AfterFunc(50*time.Second, func() { k.cut.Store(false) })
+		time.AfterFunc(50*time.Second, func() {
+			k.cut.Store(false)
+			_ = g.Close(t.Context()) // The lock cannot be taken again.
+		})
 		answers(t, httpguard.Track(g)(once), payment(), 200)
 	})
 }
