@@ -35,23 +35,23 @@ type call struct {
 	owner  string                          // It is that of the first request, and then that of the lease.
 	limit  *time.Timer                     // of MaxHold
 
+	progressed atomic.Bool // A call inside the work has begun its own work.
+
 	has      bool // it has its lease, and somebody to give it back
 	returned bool // the work has returned
 	finished bool // It has returned nil.
 	counted  bool // in core.busy
 	atOnce   bool // refused without a wait, or with a short one that it did not ask for
 
-	progressed atomic.Bool // A call inside the work has begun its own work.
-
 	// Guard.mu
-	begun    bool // the work may have begun
-	done     bool // The lease is being given back, and renewals no longer change it.
-	again    bool // the lease was lost before the work could begin
-	stale    bool // a storage refused the token
-	behind   bool // The lease is given back after the call has returned.
+	begun    bool  // the work may have begun
+	done     bool  // The lease is being given back, and renewals no longer change it.
+	again    bool  // the lease was lost before the work could begin
+	stale    bool  // a storage refused the token
+	behind   bool  // The lease is given back after the call has returned.
+	nth      int16 // holder of the grant in this process, from 0
 	attempts int32
 	slot     int32 // in core.working, from 1
-	nth      int32 // holder of the grant in this process, from 0
 
 	flight flight
 	line   *line         // It is nil while c is in core.alone.
