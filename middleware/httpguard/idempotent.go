@@ -51,7 +51,8 @@ var (
 // the request's values and deadline, and ends if an outer lock is lost or guard.Guard.Shutdown runs
 // out of time. It must write its response before it returns. Up to 64 KiB are buffered until then,
 // even after Flush, and the connection cannot be hijacked. The response waits up to 2 s to be
-// stored; after that, storing goes on in the background for a minute, and Shutdown waits for it.
+// stored; after that, storing goes on in the background for a minute, and Shutdown waits for it. Write
+// returns no error when the client has left, so a handler must not stream without end.
 //
 // The store must be a guard.Saver, and locks must not have guard.AtMost or guard.Shared. Otherwise
 // requests get 500 and the handler does not run. [Respond] applies; [MaxWait] does not, since no
@@ -147,7 +148,9 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body []b
 			out.discard()
 		}
 	}()
-	m.next.ServeHTTP(out, inner)
+	if aborted := m.run(out, inner); aborted {
+		out.out.breakOff()
+	}
 	unknown := out.out.unstorable()
 	free := unknown == nil && m.freesKey(out, lost.Load())
 	returned = true

@@ -86,11 +86,10 @@ func newCapture(ctx context.Context, w http.ResponseWriter) *capture {
 func (c *capture) Header() http.Header    { return c.out.Header() }
 func (c *capture) WriteHeader(status int) { c.out.WriteHeader(status) }
 
-// Write lets a body of known length reach its end although the client has left. Otherwise the outcome of a
-// handler that was only sending its result would be unknown.
+// Write hides the errors of the connection, or a client that hangs up would stop the handler half-way.
 func (c *capture) Write(p []byte) (int, error) {
 	n, err := c.out.Write(p)
-	if accepted := n == len(p); accepted && c.out.length > 0 {
+	if accepted := n == len(p); accepted && c.out.sent {
 		return n, nil
 	}
 	return n, err

@@ -89,11 +89,12 @@ type hungUp struct{ http.ResponseWriter }
 func (hungUp) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 
 func TestALargeResponseIsUnknownOnlyIfTheHandlerLeftItIncomplete(t *testing.T) {
-	for length, want := range map[string]int{"200000": http.StatusGone, "200001": http.StatusInternalServerError} {
+	for length, want := range map[string]int{"": http.StatusGone, "200000": http.StatusGone, "200001": http.StatusInternalServerError} {
 		withService(t, 1, func(t *testing.T, s *service) {
 			once, _ := s.replica(func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Content-Length", length)
-				io.CopyN(w, rand.Reader, 200_000)
+				_, err := io.CopyN(w, rand.Reader, 200_000)
+				assert.NoError(t, err)
 			})
 			first := func() { once.ServeHTTP(hungUp{httptest.NewRecorder()}, payment()) }
 			if want == http.StatusGone {
@@ -104,6 +105,33 @@ func TestALargeResponseIsUnknownOnlyIfTheHandlerLeftItIncomplete(t *testing.T) {
 			answers(t, once, payment(), want)
 		})
 	}
+}
+
+// compressing changes the header in WriteHeader, as compression does.
+type compressing struct{ http.ResponseWriter }
+
+func (w compressing) WriteHeader(int) {
+	w.Header().Del("Content-Length")
+	w.Header().Set("Content-Encoding", "gzip")
+}
+
+func TestTheHeaderOfCompressionOutsideIsKept(t *testing.T) {
+	w := httptest.NewRecorder()
+	httpguard.New(inMemory(t), httpguard.Header("User"))(scripted("declare write write")).ServeHTTP(compressing{w}, payment())
+	assert.Equal(t, "gzip", w.Header().Get("Content-Encoding"))
+	assert.Empty(t, w.Header().Get("Content-Length"))
+}
+
+func TestAnAbortReachesTheClientEvenIfARecoverySwallowsIt(t *testing.T) {
+	abort := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	once := httpguard.Idempotent(inMemory(t), httpguard.Header("User"), time.Hour)(abort)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		defer func() { _ = recover() }()
+		once.ServeHTTP(w, payment())
+	}))
+	defer server.Close()
+	_, err := server.Client().Post(server.URL, "", nil) //nolint:bodyclose // There is no response.
+	require.Error(t, err)
 }
 
 // shutDownSoon begins a Shutdown after a second, which runs out of time after drain.

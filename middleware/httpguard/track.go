@@ -18,7 +18,8 @@ import (
 // of time it cancels the request's context. A handler that is cut short by that, or by a lock that was lost
 // or unreachable, does not answer 200 by default; see the package comment. Routers call WriteHeader in their
 // handlers' place, so after that cancellation any 200 counts as an implicit one, unless [New] or [Idempotent]
-// has kept it. The empty 503 of [http.TimeoutHandler] then also becomes the 500 with the code "lost".
+// has kept it. The empty 503 of [http.TimeoutHandler] then also becomes the 500 with the code "lost". Half a
+// body passes only if a middleware inside has buffered all of it until after the cancellation.
 //
 // Once any work of the request has begun under a lock, [Error] answers 500 in place of 409 and 503, which
 // say that the request was not processed.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 )
 
@@ -116,7 +117,7 @@ func (w *writer) send(but int) error {
 		later := maps.Clone(w.Header()) // trailers, or too late
 		replace(w.Header(), w.headers)
 		w.ResponseWriter.WriteHeader(w.status)
-		replace(w.Header(), later)
+		redo(w.Header(), w.headers, later)
 	}
 	n := max(0, len(w.draft)-but)
 	if n == 0 {
@@ -125,6 +126,21 @@ func (w *writer) send(but int) error {
 	_, err := w.ResponseWriter.Write(w.draft[:n]) //nolint:gosec,nolintlint // The body is the handler's own. G705 fires only in some runs.
 	w.draft = append(w.draft[:0], w.draft[n:]...)
 	return err
+}
+
+// redo repeats in h what has changed from before to after. It leaves the other fields alone, since a
+// middleware outside, such as compression, may have changed them in its WriteHeader.
+func redo(h, before, after http.Header) {
+	for name := range before {
+		if _, kept := after[name]; !kept {
+			delete(h, name)
+		}
+	}
+	for name, values := range after {
+		if !slices.Equal(values, before[name]) {
+			h[name] = values
+		}
+	}
 }
 
 func replace(h, by http.Header) {

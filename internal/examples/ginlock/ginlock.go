@@ -80,6 +80,14 @@ func (w *writer) Flush() {
 	_ = http.NewResponseController(w.locked).Flush()
 }
 
+// CloseNotify never fires under Idempotent, whose handler has to finish even if the client has left.
+func (w *writer) CloseNotify() <-chan bool {
+	if notifier, ok := w.locked.(interface{ CloseNotify() <-chan bool }); ok {
+		return notifier.CloseNotify()
+	}
+	return nil
+}
+
 func (w *writer) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return http.NewResponseController(w.locked).Hijack()
 }

@@ -2,6 +2,7 @@ package ginlock_test
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -54,4 +55,29 @@ func TestHalfABodyWithoutAStatusIsNoSuccess(t *testing.T) {
 		router.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodPost, "/42", http.NoBody))
 		assert.Equal(t, http.StatusInternalServerError, w.Code)
 	})
+}
+
+// hungUp is the connection of a client that has left.
+type hungUp struct{ *httptest.ResponseRecorder }
+
+func (hungUp) CloseNotify() <-chan bool {
+	left := make(chan bool)
+	close(left)
+	return left
+}
+
+func TestOnlyAnIdempotentStreamOutlastsItsClient(t *testing.T) {
+	locks, err := guard.New(memstore.New())
+	require.NoError(t, err)
+	user := httpguard.Header("User")
+	for want, lock := range map[int]func(http.Handler) http.Handler{0: httpguard.New(locks, user), 5: httpguard.Idempotent(locks, user, time.Hour)} {
+		router, rows := gin.New(), 0
+		router.POST("/", ginlock.On(lock), func(c *gin.Context) {
+			c.Stream(func(io.Writer) bool { rows++; return rows < 5 })
+		})
+		r := httptest.NewRequest(http.MethodPost, "/", http.NoBody)
+		r.Header = http.Header{"User": {"ann"}, "Idempotency-Key": {"k"}}
+		router.ServeHTTP(hungUp{httptest.NewRecorder()}, r)
+		assert.Equal(t, want, rows)
+	}
 }
