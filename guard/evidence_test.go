@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -37,7 +38,9 @@ func insideWork(t *testing.T, trip time.Duration, f func(ctx context.Context, t 
 		require.NoError(t, err)
 		f(ctx, t, g, store)
 		done()
+		synctest.Wait()
 		store.mode.Store(passes)
+		time.Sleep(time.Minute) // A release that met the frozen store times out and is repeated.
 		require.NoError(t, g.Close(t.Context()))
 	})
 }
