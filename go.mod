@@ -6,8 +6,8 @@ go 1.26.0
 // A release without a comment is the one that gRPC or OpenTelemetry requires.
 // .ci/newest.sh tests the newest releases.
 require (
-	// Before 4.1.3 a delay without jitter is not always exact.
-	github.com/cenkalti/backoff/v4 v4.1.3
+	// 4.3 has the options of NewExponentialBackOff, which users copy from its documentation.
+	github.com/cenkalti/backoff/v4 v4.3.0
 	// Only the command imports this driver. mysqlstore is tested with this release.
 	github.com/go-sql-driver/mysql v1.9.3
 	// Only the command imports pgx. 5.13 is the first release without GHSA-w9rp-vfrh-q8vv.
