@@ -2,9 +2,7 @@ package guard
 
 import (
 	"cmp"
-	"container/list"
 	"context"
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -12,7 +10,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
-// call is one use of a lock: it waits in the line of its name,
+// call is one use of a lock: it waits in the queue of its name,
 // has the lease while the work runs, and gives it back. Guard.mu protects the
 // fields below it. The others belong to the calling goroutine. Some say which lease the call
 // wants: others read them while it waits or works, and they do not change then.
@@ -54,10 +52,8 @@ type call struct {
 	slot     int32 // in core.working, from 1
 
 	flight flight
-	line   *line         // It is nil while c is in core.alone.
-	place  *list.Element // in the line; nil unless it waits
-	turn   chan struct{} // has room for one: the wait is over
-	err    error         // why it ended without a lease
+	queue  *queue  // It is nil while c is in core.alone.
+	waiter *waiter // It is nil unless c has joined that queue.
 
 	coolDown *coolDown // nil for none
 	writes   *writes   // nil before the first one
@@ -92,13 +88,14 @@ func (c *call) giveUp() {
 	}
 	if g := c.guard; c.counted {
 		g.mu.Lock()
-		switch l := c.queue(); {
+		switch l := c.ensureQueue(); {
 		case l == nil:
-		case c.place != nil:
-			l.remove(c)
+		case c.isWaiting():
+			l.withdraw(c, nil)
 		case l.inquiry != nil && l.inquiry.opener == c:
 			q := l.inquiry
 			q.opener, q.known, q.request = nil, true, cmp.Or(q.request, c.request(c.owner))
+			q.inFlight = false
 			l.moveOn()
 		case c.lease.Owner != "" && !c.done:
 			c.done = true
@@ -122,111 +119,6 @@ func (c *call) leave() {
 	defer g.mu.Unlock()
 	g.removeWorking(c)
 	g.leaveLocked()
-}
-
-// awaitLease waits for c's turn in the queue, and lets its work begin. That may have taken long. If the
-// lease was lost meanwhile, c has to start again, and if the caller's context has ended, it gives up.
-func (c *call) awaitLease() (err error) {
-	if err := c.await(); err != nil {
-		return err
-	}
-	g, valid := c.guard, c.term.Valid()
-	if c.ctx.Err() != nil {
-		valid, err = false, ended(c.ctx, c.name, nil)
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if valid && c.barred() {
-		valid, err = false, c.closedError()
-	}
-	if valid && c.lost == nil {
-		c.begin()
-		return nil
-	}
-	c.term.Drop() // Nothing of this lease may touch the next one.
-	if c.lost == nil {
-		c.loseLocked(LostGone, nil)
-	}
-	g.undoLocked(c.lease, time.Now())
-	c.again, c.lease = true, Lease{}
-	return err
-}
-
-// await returns once c's wait in the line is over.
-func (c *call) await() error {
-	if c.turn == nil { // Its first request was granted, or it has taken a kept lease.
-		return nil
-	}
-	g := c.guard
-	var limit <-chan time.Time
-	if c.wait >= 0 {
-		t := time.NewTimer(time.Until(c.began.Add(c.patience())))
-		defer t.Stop()
-		limit = t.C
-	}
-	for {
-		c.tellWaiting()
-		var why func() error
-		select {
-		case <-c.turn:
-		case <-c.ctx.Done():
-			why = func() error { return c.over(c.line.told(c)) }
-		case <-limit:
-			why = func() error { return c.over(c.line.told(c)) }
-		}
-		g.mu.Lock()
-		if c.place == nil { // its turn has come, perhaps in the very moment in which it gives up
-			defer g.mu.Unlock()
-			return c.err
-		}
-		if why != nil {
-			defer g.mu.Unlock()
-			err := why()
-			c.line.remove(c)
-			return err
-		}
-		g.mu.Unlock()
-	}
-}
-
-// over returns the error of a call whose wait is over. last is the store's last answer, or nil.
-func (c *call) over(last error) error {
-	if last == nil && !errors.Is(c.ctx.Err(), context.Canceled) {
-		last = c.noAnswer()
-	} else {
-		last = c.told(last)
-	}
-	if c.ctx.Err() != nil {
-		return ended(c.ctx, c.name, last)
-	}
-	return last
-}
-
-// noAnswer returns what a call reports about the store if its time ran out before any answer. That is nil
-// if the caller's deadline may merely have ended during an ordinary round trip. Guard.mu is held.
-func (c *call) noAnswer() error {
-	g := c.guard
-	if o := g.renewer.Overload(); o != nil { // Its request was queued behind the renewals.
-		return c.told(&overloadError{c.name, o})
-	}
-	proven := g.provesOutage(c.ctx, c.line.owedSince(), silentFor)
-	if !proven && c.ctx.Err() != nil {
-		return nil //nolint:nilerr // The caller reports the error of the context.
-	}
-	return &outageError{name: c.name, address: g.address, took: time.Since(c.began), unproven: !proven}
-}
-
-func (c *call) wake() {
-	select {
-	case c.turn <- struct{}{}:
-	default:
-	}
-}
-
-// hasLimit reports whether the caller said how long to wait.
-func (c *call) hasLimit() bool {
-	_, deadline := c.ctx.Deadline()
-	return deadline || c.wait >= 0
 }
 
 // queues reports whether c takes a place in the store's line.

@@ -141,16 +141,14 @@ func (g *core) refuseLocked(s stage) {
 			c.cancel(ErrClosed)
 		}
 	}
-	for _, l := range g.lines {
+	for _, l := range g.queues {
 		if q := l.inquiry; q != nil && q.opener != nil && q.opener.barred() {
 			q.opener.cancel(ErrClosed)
 		}
 		for e := l.waiting.Front(); e != nil; {
 			c := e.Value.(*call)
 			if e = e.Next(); c.barred() {
-				l.remove(c)
-				c.err = c.closedError()
-				c.wake()
+				l.withdraw(c, c.closedError())
 			}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
-// core is what all Guards of one New share: the store, the lines of those who wait in
+// core is what all Guards of one New share: the store, the queues of those who wait in
 // this process, and what is still to be given back.
 type core struct {
 	store                contained
@@ -27,8 +27,8 @@ type core struct {
 	refusing             chan struct{} // It is closed once not even running work may make calls.
 
 	mu       sync.Mutex
-	alone    map[string]*call // A name is here while only one call uses it, and otherwise in lines.
-	lines    map[string]*line
+	alone    map[string]*call // A name is here while only one call uses it, and otherwise in queues.
+	queues   map[string]*queue
 	floors   map[string]fence.Token // for the next grant of a name, see refused
 	runs     map[string]run         // of names that may be kept
 	kept     int                    // how many are

@@ -53,7 +53,10 @@ func TestTheFateOfALease(t *testing.T) {
 
 func TestTheEngineNamesNoVerb(t *testing.T) {
 	verb := regexp.MustCompile(`[\s\[(](Do|Try|All|Lead|OncePer|Remember|Save|Load)\b`)
-	for _, file := range []string{"ask", "call", "core", "fate", "keep", "line", "outage", "overload", "plan", "release", "tell", "together", "undo", "work"} {
+	for _, file := range []string{
+		"answer", "ask", "blocker", "call", "core", "fate", "handoff", "keep", "outage", "overload", "plan", "queue", "release", "schedule",
+		"tell", "together", "undo", "wait", "work",
+	} {
 		source, err := os.ReadFile(file + ".go")
 		require.NoError(t, err)
 		assert.Empty(t, verb.FindAllString(string(source), -1), file)

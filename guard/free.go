@@ -14,7 +14,7 @@ import (
 // without a queue. It starts no timer either, unless the caller has set a wait limit or MaxHold.
 //
 // Every call starts here. A second caller, a refusal, an error or silence gives the name a queue (see
-// [call.queue]), and the call goes on in line.go, ask.go and release.go.
+// [call.ensureQueue]), and the call goes on in wait.go and release.go.
 
 // acquire returns a call that has its lease. If it fails, the observers have been notified.
 func acquire(ctx context.Context, n Name, wait time.Duration, p *plan) (*call, error) {
@@ -77,12 +77,12 @@ func (c *call) enter(now renew.Moment) error {
 		c.counted = true
 		g.busy++
 	}
-	c.lost, c.err, c.turn, c.line = nil, nil, nil, g.lines[c.name]
+	c.lost, c.waiter, c.queue = nil, nil, g.queues[c.name]
 	if first := g.alone[c.name]; first != nil {
-		c.line = first.queue()
+		c.queue = first.ensureQueue()
 	}
-	if c.line != nil {
-		return c.line.join(c)
+	if c.queue != nil {
+		return c.queue.join(c)
 	}
 	g.alone[c.name] = c
 	return c.ask(now)
@@ -107,7 +107,7 @@ func (c *call) ask(asked renew.Moment) (err error) {
 		lease, err = g.admit(ctx, &r, asked.Time)
 	})
 	term, now := renew.Term{Asked: asked, Until: lease.Until}, renew.Now()
-	if err != nil || !g.unwatch(c) || c.line != nil || lease.Places > 0 || term.Over(now) || c.barred() || c.ctx.Err() != nil {
+	if err != nil || !g.unwatch(c) || c.queue != nil || lease.Places > 0 || term.Over(now) || c.barred() || c.ctx.Err() != nil {
 		return c.settleFirst(ctx, r, grant{lease, term, r.Label}, err)
 	}
 	c.accept(&lease)
@@ -178,7 +178,7 @@ func (c *call) releaseAlone(now time.Time, stood bool) (alone bool, err error) {
 	g, p := c.guard, &c.guard.policy
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if c.line != nil || !stood || c.aborted != nil || c.coolDown != nil || p.minHold > 0 || p.keep > 0 || p.releaseWithin == 0 {
+	if c.queue != nil || !stood || c.aborted != nil || c.coolDown != nil || p.minHold > 0 || p.keep > 0 || p.releaseWithin == 0 {
 		return false, nil
 	}
 	c.end(now)
@@ -214,11 +214,11 @@ func (c *call) release(l *Lease, began, now time.Time) (err error) {
 // vacate lets the next call ask for the name, after the release of l has ended with err. A release
 // that was not confirmed goes on in the background. Guard.mu is held.
 func (c *call) vacate(l *Lease, began time.Time, err error) {
-	if c.line == nil {
+	if c.queue == nil {
 		delete(c.guard.alone, c.name)
-	} else if c.line.holder == c {
-		c.line.moveOn()
-		if q := c.line.inquiry; q != nil && !released(err) {
+	} else if c.queue.holder == c {
+		c.queue.moveOn()
+		if q := c.queue.inquiry; q != nil && !released(err) {
 			q.silent = began // The waiters have waited for the store since then.
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"iter"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // watchEvery is short beside the TTL that it takes to replace a dead leader.
@@ -64,7 +66,7 @@ func WatchHolder(ctx context.Context, n Name) iter.Seq2[State, error] {
 	return func(yield func(State, error) bool) {
 		var last *State
 		for {
-			s, _, err := Holder(ctx, n)
+			s, _, err := Holder(untraced.Context(ctx), n)
 			if err != nil && (ctx.Err() != nil || !curable(err)) {
 				yield(State{}, err)
 				return

@@ -18,7 +18,7 @@ import (
 // nobody uses it again.
 type keeping struct {
 	term   renew.Term
-	free   bool          // nobody works under it; line.holder is who did last
+	free   bool          // nobody works under it; queue.holder is who did last
 	until  time.Time     // then it goes back, unless it is used before
 	wanted bool          // by another process
 	looks  time.Time     // when the watch looks at it again; zero if it is to be told
@@ -56,24 +56,24 @@ func (c *call) waitForKeeper(held *HeldError) {
 	c.wait, c.atOnce = min(trip+max(keptWait, 4*trip), tryLimit), true
 }
 
-// take lets c have the lease that l keeps. One that does not suit c goes back.
-func (l *line) take(c *call) bool {
-	if l.kept == nil || !l.kept.free {
+// take lets c have the lease that q keeps. One that does not suit c goes back.
+func (q *queue) take(c *call) bool {
+	if q.kept == nil || !q.kept.free {
 		return false
 	}
-	last := l.holder
-	if !l.reusable(last) || !last.suits(c) {
-		l.letGo()
+	last := q.holder
+	if !q.reusable(last) || !last.suits(c) {
+		q.letGo()
 		return false
 	}
-	l.kept.free, l.holder = false, nil
-	l.pass(last, c, l.kept.term)
+	q.kept.free = false
+	q.pass(last, c, q.kept.term)
 	return true
 }
 
 // setAside keeps the lease after c's work, without a request.
-func (l *line) setAside(c *call) {
-	k := l.kept
+func (q *queue) setAside(c *call) {
+	k := q.kept
 	k.free, k.until = true, time.Now().Add(c.guard.policy.keep)
 	if k.looks.IsZero() || k.until.Before(k.looks) {
 		k.looks = k.until
@@ -85,14 +85,14 @@ func (l *line) setAside(c *call) {
 }
 
 // hot reports whether c's name is worth keeping. It counts c among the short calls.
-func (l *line) hot(c *call) bool {
-	g := l.core
+func (q *queue) hot(c *call) bool {
+	g := q.core
 	switch {
 	case c.ended-c.waited >= keepShort || c.lease.Waiters:
-		delete(g.runs, l.name)
+		delete(g.runs, q.name)
 		return false
-	case l.kept != nil:
-		return !l.kept.wanted && g.floors[l.name] == 0
+	case q.kept != nil:
+		return !q.kept.wanted && g.floors[q.name] == 0
 	}
 	ahead := time.Duration(c.lease.Token-fence.Token(c.lease.Time.UnixMicro())) * time.Microsecond
 	return g.countRun(c) >= keepFrom && c.lease.Wanted != nil && g.kept < keepMost && ahead < keptAhead
@@ -133,54 +133,53 @@ func (g *core) noteRun(name string, r run) {
 // An answer may come so late that others have had the name meanwhile. It keeps nothing, since
 // the first third of the new term is over by then. Guard.mu is held, except during the request.
 func (c *call) renewToKeep(lease Lease, now time.Time) (kept, handedOn bool) {
-	g, l := c.guard, c.line
+	g, q := c.guard, c.queue
 	ctx, cancel := context.WithTimeout(c.values(), c.answerWithin(&lease, now, time.Now()))
 	defer cancel()
 	lease.TTL, lease.Token = min(lease.TTL, KeptTTL), c.token()+KeptTokens
 	asked := renew.Now()
 	var err error
 	g.unlocked(func() { lease, err = g.store.Renew(ctx, lease) })
-	if err != nil || lease.Waiters || g.idle != nil || l.holder != c {
+	if err != nil || lease.Waiters || g.idle != nil || q.holder != c {
 		return false, false
 	}
 	lease.TTL = c.lease.TTL // what the next renewal asks for
 	c.lease = lease
-	g.noteRun(l.name, run{lease.Token, keepFrom})
-	if l.kept == nil {
+	g.noteRun(q.name, run{lease.Token, keepFrom})
+	if q.kept == nil {
 		g.kept++
-		l.kept = &keeping{freed: make(chan struct{}, 1), over: make(chan struct{})}
-		k := l.kept
-		g.backgroundLocked(func() { l.watch(k, lease.Wanted) })
+		q.kept = &keeping{freed: make(chan struct{}, 1), over: make(chan struct{})}
+		k := q.kept
+		g.backgroundLocked(func() { q.watch(k, lease.Wanted) })
 	}
-	l.kept.term = renew.Term{Asked: asked, Until: lease.Until}
+	q.kept.term = renew.Term{Asked: asked, Until: lease.Until}
 	switch f, _ := c.ending(false).fate(); f {
 	case fatePass:
-		l.pass(c, l.first(), l.kept.term)
-		l.dismissAll(l.heldHere(), func(c *call) bool { return c.wait == 0 })
+		q.pass(c, q.first(), q.kept.term)
 		return true, true
 	case fateSetAside:
-		l.setAside(c)
+		q.setAside(c)
 		return true, false
 	}
 	return false, false
 }
 
 // watch lets a kept lease go when another process wants the name, or nobody here does.
-func (l *line) watch(k *keeping, wanted <-chan struct{}) {
+func (q *queue) watch(k *keeping, wanted <-chan struct{}) {
 	t := time.NewTimer(0)
 	defer t.Stop()
 	for asked := false; !asked; {
 		select {
 		case <-wanted:
 			asked = true
-		case <-l.core.closed:
+		case <-q.core.closed:
 			asked = true
 		case <-t.C:
 		case <-k.freed:
 		case <-k.over:
 			return
 		}
-		if next := l.look(k, asked); next > 0 {
+		if next := q.look(k, asked); next > 0 {
 			t.Reset(next)
 		}
 	}
@@ -188,18 +187,18 @@ func (l *line) watch(k *keeping, wanted <-chan struct{}) {
 
 // look lets k go if nobody uses it and it is time. It returns when to look again; 0 if that
 // is not before it is free.
-func (l *line) look(k *keeping, asked bool) time.Duration {
-	g := l.core
+func (q *queue) look(k *keeping, asked bool) time.Duration {
+	g := q.core
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	k.wanted = k.wanted || asked
-	if l.kept != k || !k.free { // whoever works under it gives it back if it is wanted
+	if q.kept != k || !k.free { // whoever works under it gives it back if it is wanted
 		k.looks = time.Time{}
 		return 0
 	}
 	left := min(time.Until(k.until), k.term.Young())
-	if left <= 0 || !l.reusable(l.holder) {
-		l.letGo()
+	if left <= 0 || !q.reusable(q.holder) {
+		q.letGo()
 		return 0
 	}
 	k.looks = time.Now().Add(left)
@@ -207,24 +206,24 @@ func (l *line) look(k *keeping, asked bool) time.Duration {
 }
 
 // letGo releases a kept lease that nobody uses. Calls that come meanwhile wait for that.
-func (l *line) letGo() {
-	last := l.holder
+func (q *queue) letGo() {
+	last := q.holder
 	last.behind, last.ended = true, time.Since(last.began) // when the release begins
 	lease := last.lease
-	lease.Waiters = l.kept.wanted
-	l.forget()
-	l.core.backgroundLocked(func() { // the calls have returned: only observers can hear of a loss
+	lease.Waiters = q.kept.wanted
+	q.forget()
+	q.core.backgroundLocked(func() { // the calls have returned: only observers can hear of a loss
 		_, _ = last.judgeRelease(&lease, last.giveBack(&lease, time.Now(), false))
 	})
 }
 
 // forget is the end of keeping. The calls in a row are counted anew: a name that is used too rarely
 // would cost three requests each time, and who polls for it finds it free at times.
-func (l *line) forget() {
-	if l.kept != nil {
-		delete(l.core.runs, l.name)
-		close(l.kept.over)
-		l.core.kept--
-		l.kept = nil
+func (q *queue) forget() {
+	if q.kept != nil {
+		delete(q.core.runs, q.name)
+		close(q.kept.over)
+		q.core.kept--
+		q.kept = nil
 	}
 }

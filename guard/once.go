@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
-	"github.com/holdfast-go/holdfast/retry"
 )
 
 // OncePer runs fn unless it has run in this period already, in any process. It is for work with a
@@ -76,7 +75,7 @@ type once struct {
 
 func (o *once) do(ctx context.Context, fn func(context.Context) error) (bool, error) {
 	p := &plan{
-		outage: max(downFor, o.name.waits()), repeat: 1500 * time.Millisecond, backoff: retry.Default, ownLease: true,
+		outage: max(downFor, o.name.waits()), repeat: 1500 * time.Millisecond, ownLease: true,
 		settles: func(s State) bool { return s.Rests },
 	}
 	// The tag tells others that this lease is no run until the record says so.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 	"github.com/holdfast-go/holdfast/internal/runs"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // A run takes these steps under its lease:
@@ -139,7 +140,7 @@ var errPanicked = errors.New("the function panicked or called runtime.Goexit")
 // execute calls fn and records what becomes of it.
 func (r *runner) execute(ctx context.Context, fn func(context.Context) error) (err error) {
 	c := r.call
-	beating, stop := context.WithCancel(context.WithoutCancel(ctx))
+	beating, stop := context.WithCancel(untraced.Context(context.WithoutCancel(ctx)))
 	var heart sync.WaitGroup
 	defer func() {
 		stop()

@@ -7,18 +7,17 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
-	"github.com/holdfast-go/holdfast/retry"
 )
 
 // plan is what a verb asks of the engine, beside the wait limit. The zero plan is a plain lock.
 type plan struct {
 	outage   time.Duration    // A call that waits for no holder still waits this long for the store.
 	repeat   time.Duration    // An unanswered request is repeated after this; 0 means answerIn.
-	poll     time.Duration    // The back-off is cut to this while the name is held; 0 means no limit.
-	backoff  retry.Policy     // It replaces that of the options if it is set.
+	poll     time.Duration    // A store that notifies no waiter is asked at least this often; 0 means no limit.
 	ownLease bool             // The lease serves this call alone, which waits for its release.
+	patient  bool             // WaitBy does not apply.
 	ownLabel bool             // The call does not inherit a request with another label.
-	settles  func(State) bool // It reports whether a refusal is all that the caller needs.
+	settles  func(State) bool // It reports whether a cool-down is all that the caller needs.
 	group    *group           // The call shares its work with these.
 	endless  bool             // The work does not end by itself, so Shutdown cancels it at once.
 	caches   bool             // Others get the result, so even nil is not trusted once Shutdown has cancelled the work.
@@ -73,13 +72,6 @@ func (c *call) repeat() time.Duration {
 // attemptLimit is the time limit for one request: usual, or more if the store has been slow.
 func (g *core) attemptLimit(usual time.Duration) time.Duration {
 	return max(usual, min(3*time.Duration(g.latency.Load()), answerIn))
-}
-
-func (c *call) backoff() retry.Backoff {
-	if c.plan.backoff != nil {
-		return c.plan.backoff()
-	}
-	return c.guard.policy.backoff()
 }
 
 // content reports whether c goes without the lease after an answer that may change.

@@ -2,72 +2,132 @@ package guard
 
 import (
 	"container/list"
-	"errors"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
-// line is where the calls of this Guard that want one name stand, first come first
-// served. Either one of them holds the lease, or the store is being asked for
-// whoever is first: by the call that opened the line, and from its first refusal on
-// by a goroutine of the line's own. So a call that gives up cuts off nobody else's
-// question. Guard.mu protects the fields, and is held when a method is called that
-// does not say otherwise.
-type line struct {
-	core    *core
-	name    string
-	waiting list.List // of *call
-	holder  *call     // until its lease is given back
-	inquiry *inquiry  // while there is no holder
-	kept    *keeping  // the holder's lease, if it may outlast its work
-	permits int       // how many the store has granted in a row, without a refusal
-	limited bool      // A call may have joined beyond its MaxWaiters, see trim.
+// queue has the calls of this Guard that want one name, in order of arrival. Either one of them holds
+// the lease, or the store is being asked for the first. Guard.mu protects the fields, and is held when a
+// method is called that does not say otherwise.
+//
+// A hand-off and an ordinary answer take the same time however many calls wait. They reach only the
+// listeners, and the other calls read the queue's state when they wake up.
+type queue struct {
+	core     *core
+	name     string
+	holder   *call     // It stays until its lease is given back.
+	inquiry  *inquiry  // It is set while there is no holder.
+	kept     *keeping  // It is the holder's lease, if that may outlast its work.
+	timeline *timeline // It is nil until an observed call has waited.
+
+	waiting   list.List // Its values are *call.
+	listeners list.List // These waiting calls need the next answer.
+	scheduled int       // This many waiting calls have a schedule of their own.
+	limited   bool      // A call may have joined beyond its MaxWaiters, see trim.
+
+	obstacle obstacle
+	outages  int // It counts them, so that a call can tell one from the next.
+	requests requestCount
+	permits  int // The store has granted this many in a row, without a refusal.
 }
 
-// queue returns the queue of c's name, and makes one if c has been alone. It is nil if c has not entered.
-func (c *call) queue() *line {
-	if g := c.guard.core; c.line == nil && g.alone[c.name] == c {
-		c.line = &line{core: g, name: c.name, holder: c}
-		if !c.begun {
-			c.line.holder, c.line.inquiry = nil, &inquiry{opener: c, silent: c.began}
-		}
-		g.lines[c.name] = c.line
-		delete(g.alone, c.name)
-	}
-	return c.line
+// requestCount numbers the requests of a queue from 1. Unlike a clock, it always shows which came first.
+type requestCount struct {
+	sent     int
+	answered int // It is the number of the last request that was granted, was refused or has failed.
 }
 
-// join gives c its position in the queue. If the queue keeps an idle lease, c gets that at once.
-func (l *line) join(c *call) error {
-	if l.take(c) {
-		return nil
+// ensureQueue returns the queue of c's name, and makes one if c has been alone. It is nil if c has not entered.
+func (c *call) ensureQueue() *queue {
+	g := c.guard.core
+	if c.queue != nil || g.alone[c.name] != c {
+		return c.queue
 	}
-	if err := l.refuse(c); err != nil {
-		c.atOnce = true
-		return err
-	}
-	c.turn = make(chan struct{}, 1)
-	l.limited = l.limited || c.exceeds(l.waiting.Len()+1) // The opener may still go in front.
-	if c.again {
-		c.place = l.waiting.PushFront(c)
+	q := &queue{core: g, name: c.name}
+	if c.begun {
+		q.holder, q.obstacle = c, obstacleOf(&c.lease)
 	} else {
-		c.place = l.waiting.PushBack(c)
+		q.inquiry, q.requests.sent = &inquiry{opener: c, inFlight: true, silent: c.began}, 1
+	}
+	c.queue, g.queues[c.name] = q, q
+	delete(g.alone, c.name)
+	return q
+}
+
+func (q *queue) first() *call {
+	if e := q.waiting.Front(); e != nil {
+		return e.Value.(*call)
 	}
 	return nil
 }
 
-// refuse returns the answer for a call that must not stand in line, nil for others.
-func (l *line) refuse(c *call) error {
-	full := c.exceeds(l.waiting.Len())
-	releasing := l.holder != nil && l.holder.done // Then the store's next answer counts.
-	if (c.wait != 0 || releasing) && !full {
-		return nil
+// add makes c a waiting call, for which the requests after before count.
+func (q *queue) add(c *call, before requestCount, inFront bool) {
+	ahead := q.waiting.Len()
+	if q.inquiry != nil && q.inquiry.opener != nil { // The opener may still go in front.
+		ahead++
 	}
-	if err := l.told(c); c.content(err) || full && errors.Is(err, ErrHeld) {
-		return err
+	q.limited = q.limited || c.exceeds(ahead)
+
+	w := &waiter{notified: make(chan struct{}, 1), before: before, schedules: c.newSchedules()}
+	c.waiter = w
+	if inFront {
+		w.position = q.waiting.PushFront(c)
+	} else {
+		w.position = q.waiting.PushBack(c)
 	}
-	return nil // the answer is on its way
+	if w.schedules != nil {
+		q.scheduled++
+	}
+	if c.reportsWaits() {
+		q.startTimeline()
+		if held := q.knownHolder(c); held != nil {
+			c.seen.holder, c.seen.reported = held, false
+		}
+	}
+	if c.needsEachAnswer() {
+		q.listen(c)
+	}
+}
+
+// dismiss ends c's wait. It has the lease if err is nil.
+func (q *queue) dismiss(c *call, err error) {
+	w := c.waiter
+	q.stopListening(c)
+	q.waiting.Remove(w.position)
+	w.position, w.err = nil, err
+	if w.schedules != nil {
+		q.scheduled--
+	}
+	if c.reportsWaits() {
+		c.seen.blocker = q.timeline.blockers(c.began)
+	}
+	notify(w.notified)
+}
+
+// dismissAll ends the waits of the calls for which isOver is true, with an answer of the store.
+func (q *queue) dismissAll(answer error, isOver func(*call) bool) {
+	for e := q.waiting.Front(); e != nil; {
+		c := e.Value.(*call)
+		e = e.Next()
+		if isOver(c) {
+			q.dismiss(c, c.explain(answer))
+		}
+	}
+}
+
+// withdraw dismisses a call that gives up. The last one also ends the request in flight or the pause
+// before the next, so that a call that comes now does not wait for either.
+func (q *queue) withdraw(c *call, err error) {
+	q.dismiss(c, err)
+	if q.holder != nil || q.waiting.Len() > 0 || q.inquiry.opener != nil {
+		return
+	}
+	if q.inquiry.cancel != nil {
+		q.inquiry.cancel()
+	}
+	q.book(time.Now())
 }
 
 // exceeds reports whether MaxWaiters forbids c to wait for a holder behind so many others.
@@ -77,13 +137,13 @@ func (c *call) exceeds(ahead int) bool {
 }
 
 // trim applies MaxWaiters to the calls that joined before it was known that somebody holds the name.
-func (l *line) trim(held error) {
-	if !l.limited || !errors.Is(held, ErrHeld) {
+func (q *queue) trim(held *HeldError) {
+	if !q.limited {
 		return
 	}
-	l.limited = false
+	q.limited = false
 	ahead := 0
-	l.dismissAll(held, func(c *call) bool {
+	q.dismissAll(held, func(c *call) bool {
 		if c.exceeds(ahead) {
 			c.atOnce = true
 			return true
@@ -93,180 +153,72 @@ func (l *line) trim(held error) {
 	})
 }
 
-func (l *line) first() *call {
-	if e := l.waiting.Front(); e != nil {
-		return e.Value.(*call)
-	}
-	return nil
-}
-
-// told is what c can be told of the name now, nil if nothing is known.
-func (l *line) told(c *call) error {
-	if h := l.holder; h != nil {
-		if ended := h.began.Add(h.ended); h.done && (time.Since(ended) >= silentFor || !c.began.Before(ended)) { // its release is not answered
-			return nil
-		}
-		return c.told(l.heldHere())
-	}
-	if err := l.inquiry.heard(c.began); err != nil {
-		return c.told(err)
-	}
-	if left := l.inquiry.left; left.After(c.began) && time.Since(left) < tryLimit { // the answer is on its way
-		return c.told(ErrHeld)
-	}
-	return nil
-}
-
-// owedSince returns since when the queue has waited for the store, as opposed to a holder.
-func (l *line) owedSince() time.Time {
-	if h := l.holder; h != nil { // Its release is on the way.
-		return h.began.Add(h.ended)
-	}
-	if l.inquiry.silent.IsZero() { // The request is about to be sent.
-		return time.Now()
-	}
-	return l.inquiry.silent
-}
-
-// heldHere describes the holder, which is in this process.
-func (l *line) heldHere() *HeldError {
-	h := l.holder
-	trace := h.lease.Trace
-	if !h.done { // else its context may be in use for another call
-		trace = h.trace()
-	}
-	return &HeldError{State: State{
-		Name: l.name, Holder: h.guard.policy.label, Trace: trace, Token: h.token(),
-		RetryIn: max(0, time.Until(h.term.Until())), Age: max(time.Since(h.began)-h.waited, 1),
-	}}
-}
-
-// remove takes a call out that gives up.
-func (l *line) remove(c *call) {
-	l.waiting.Remove(c.place)
-	c.place = nil
-	if l.holder == nil && l.waiting.Len() == 0 && l.inquiry.stop != nil {
-		l.inquiry.stop()
-	}
-}
-
-// dismiss ends c's wait: it has the lease if err is nil.
-func (l *line) dismiss(c *call, err error) {
-	l.waiting.Remove(c.place)
-	c.place, c.err = nil, err
-	c.wake()
-}
-
-// dismissAll ends the waits of those for whom over is true.
-func (l *line) dismissAll(err error, over func(*call) bool) {
-	for e := l.waiting.Front(); e != nil; {
-		c := e.Value.(*call)
-		e = e.Next()
-		if over(c) {
-			l.dismiss(c, c.told(err))
-		}
-	}
-}
-
-// moveOn has the store asked for those who wait; without any it closes the line.
-func (l *line) moveOn() {
-	left := time.Now()
-	if l.holder != nil && l.holder.lease.Places > 0 { // it is still there, and keeps nobody out
-		left = time.Time{}
-	}
-	l.holder = nil
-	l.forget()
-	if l.waiting.Len() > 0 {
-		if l.inquiry == nil {
-			l.inquiry = &inquiry{left: left}
-		}
-		l.core.backgroundLocked(l.serve)
-		return
-	}
-	delete(l.core.lines, l.name)
-	if l.inquiry != nil && l.inquiry.known {
-		l.core.undoLocked(Lease{Request: l.inquiry.request}, time.Now())
-	}
-}
-
-// grant makes c the holder of a lease that the store granted to the line.
-func (l *line) grant(c *call, g grant) {
-	l.inquiry = nil
+// grant gives c a lease that the store has granted to the queue.
+func (q *queue) grant(c *call, g grant) {
+	q.inquiry = nil
 	c.accept(&g.lease)
-	l.hold(c, g.term)
-	if g.lease.Places > 0 {
-		l.permits = min(l.permits+1, maxPermits)
-		l.moveOn() // the next one may come in, too
+	if g.lease.Places == 0 {
+		q.hold(c, g.term)
 		return
 	}
-	if l.waiting.Len() > 0 {
-		held := l.heldHere()
-		l.dismissAll(held, func(c *call) bool { return c.wait == 0 })
-		l.trim(held)
-	}
+	c.hold(g.term, renew.Now())
+	q.permits = min(q.permits+1, maxPermits)
+	q.moveOn() // A permit keeps nobody out, so the next call may get one too.
 }
 
-// hold lets c begin with a lease that lasts for t.
-func (l *line) hold(c *call, t renew.Term) {
-	if c.seen != nil && l.holder != nil {
-		c.seen.behind = l.heldHere()
-	}
-	l.holder = c
+// hold makes c the exclusive holder, with a lease that lasts for t.
+func (q *queue) hold(c *call, t renew.Term) {
+	q.holder = c
 	c.hold(t, renew.Now())
-}
-
-const (
-	passFor = 50 * time.Millisecond // others at the store wait no longer than this and one piece of work
-	passes  = 20                    // more would save round trips, and let them wait longer
-
-	silentFor = 250 * time.Millisecond // a store that has not answered for so long may be away
-)
-
-// reusable reports whether another call can begin on c's lease. The limits protect waiters at the
-// store, and the next holder, which expects most of its TTL.
-func (l *line) reusable(c *call) bool {
-	if k := l.kept; k != nil {
-		return !k.wanted && l.core.idle == nil && l.core.floors[l.name] == 0 &&
-			c.token()+1 < c.lease.Token+TokensPerGrant && k.term.Young() > 0
+	q.recordLocalHolder()
+	if c.seen != nil {
+		c.seen.blocked = int32(q.waiting.Len())
 	}
-	return c.nth < passes && time.Since(c.lease.Since) < min(passFor, c.lease.Until.Sub(c.lease.Since)/4)
-}
-
-// suits reports whether next can do with a lease that was granted to c.
-func (c *call) suits(next *call) bool {
-	a, b := &c.guard.policy, &next.guard.policy
-	return a.ttl == b.ttl && a.label == b.label && !a.fair && !b.fair && !c.lease.Fair && a.places+b.places == 0 &&
-		!next.plan.ownLease && (c.line.kept == nil || next.mayKeep())
-}
-
-// pass lets next begin with c's lease, which lasts for t.
-func (l *line) pass(c, next *call, t renew.Term) {
-	next.lease, next.first, next.nth = c.lease, c.first, c.nth+1
-	if l.kept != nil { // it may go on for ever
-		next.first, next.nth = c.token()+1, 0
-	}
-	l.hold(next, t)
-	if next.place != nil {
-		l.dismiss(next, nil)
-	}
-	if l.limited {
-		l.trim(l.heldHere())
+	if q.limited || q.listeners.Len() > 0 {
+		q.announceHolder(&HeldError{State: q.holderState()})
 	}
 }
 
-// told completes what the store said for the caller.
-func (c *call) told(err error) error {
-	if !errors.Is(err, ErrHeld) {
-		if again(err) {
-			return c.guard.outage(c.name, c.began, err)
-		}
-		return err
+// holderState describes the holder, which is in this process.
+func (q *queue) holderState() State {
+	h := q.holder
+	return State{
+		Name: q.name, Holder: h.guard.policy.label, Trace: h.holderTrace(), Token: h.token(),
+		RetryIn: max(0, time.Until(h.term.Until())), Age: max(time.Since(h.began)-h.waited, 1),
 	}
-	held := HeldError{State: State{Name: c.name}}
-	if known, ok := errors.AsType[*HeldError](err); ok {
-		held = *known
+}
+
+func (c *call) holderTrace() string {
+	if c.done { // Its context may be in use for another call.
+		return c.lease.Trace
 	}
-	held.Wake, held.Waited, held.Attempts = nil, time.Since(c.began), int(c.attempts)
-	held.fillServerTime()
-	return &held
+	return c.trace()
+}
+
+// moveOn has the store asked for the waiting calls. Without any it removes the queue.
+func (q *queue) moveOn() {
+	previous := q.holder
+	q.holder = nil
+	q.forget()
+	if q.waiting.Len() == 0 {
+		delete(q.core.queues, q.name)
+		q.abandonRequest()
+		return
+	}
+	if q.inquiry == nil {
+		q.inquiry = &inquiry{}
+	}
+	if previous != nil {
+		q.inquiry.released, q.inquiry.releasedToken = time.Now(), previous.lease.Token
+		q.recordVacancy()
+	}
+	q.core.backgroundLocked(q.serve)
+}
+
+// notify leaves a notification in a channel that has room for one.
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }

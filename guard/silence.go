@@ -10,6 +10,9 @@ import (
 	"time"
 )
 
+// silentFor is how long a healthy store may take to answer, unless the link is slow.
+const silentFor = 250 * time.Millisecond
+
 // unanswered adds up how long callers have waited in vain since the store's last answer. Without the sum,
 // callers with short deadlines could never tell a frozen store from a healthy one.
 type unanswered struct {
@@ -57,6 +60,21 @@ func (g *core) provesOutage(ctx context.Context, since time.Time, usual time.Dur
 	}
 	silence := max(until.Sub(since), g.unanswered.add(since, until))
 	return silence >= max(usual, min(3*time.Duration(g.steadyLatency.Load()), answerIn))
+}
+
+// owedSince returns since when the queue has waited for the store, as opposed to a holder. Guard.mu is held.
+func (q *queue) owedSince() time.Time {
+	if h := q.holder; h != nil { // Its release is on the way.
+		return h.began.Add(h.ended)
+	}
+	switch in := q.inquiry; {
+	case q.obstacle == storeDown && in.inFlight: // The store may have recovered since the earlier failures.
+		return in.sentAt
+	case q.obstacle == storeDown, in.silent.IsZero(): // The request is about to be sent.
+		return time.Now()
+	default:
+		return in.silent
+	}
 }
 
 // atDeadline adds ctx's error to a failure that ctx's deadline has caused. A client that copies the deadline

@@ -19,13 +19,13 @@ const maxPermits = 256
 
 // batch returns requests for the calls at the head of the queue that can have permits at the same time.
 // Guard.mu is held.
-func (l *line) batch() (requests []Request) {
-	if l.permits < 2 || l.waiting.Len() < 2 || l.inquiry.request.Owner != "" || l.inquiry.answer != nil {
+func (q *queue) batch() (requests []Request) {
+	if q.permits < 2 || q.waiting.Len() < 2 || q.inquiry.request.Owner != "" || q.inquiry.answer != nil {
 		return nil
 	}
-	first := &l.first().guard.policy
-	most := min(first.places-1, batchGrowth*(l.permits-1))
-	for e := l.waiting.Front(); e != nil && len(requests) < most; e = e.Next() {
+	first := &q.first().guard.policy
+	most := min(first.places-1, batchGrowth*(q.permits-1))
+	for e := q.waiting.Front(); e != nil && len(requests) < most; e = e.Next() {
 		c := e.Value.(*call)
 		if p := &c.guard.policy; p.places != first.places || p.ttl != first.ttl {
 			break
@@ -39,59 +39,58 @@ func (l *line) batch() (requests []Request) {
 
 // askTogether sends a batch. Its requests do not queue, so the store refuses
 // them if another process waits. Whoever is left then asks in the ordinary way.
-func (l *line) askTogether(ctx context.Context, requests []Request) {
+func (q *queue) askTogether(ctx context.Context, requests []Request) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	// A lost answer must not hold up the queue for long. Some stores answer a batch late and all at
 	// once, so the limit for silence grows with the time that the answers have taken.
 	sent, silence := time.Now(), time.AfterFunc(answerIn, cancel)
 	defer silence.Stop()
-	l.core.mu.Lock()
-	l.inquiry.silent = cmp.Or(l.inquiry.silent, sent)
-	l.core.mu.Unlock()
+	q.core.mu.Lock()
+	q.inquiry.silent = cmp.Or(q.inquiry.silent, sent)
+	q.core.mu.Unlock()
 	var all sync.WaitGroup
 	granted := 0
 	for _, r := range requests {
 		all.Go(func() {
 			asked := renew.Now()
-			lease, err := l.core.admit(ctx, &r, asked.Time)
-			l.core.mu.Lock()
-			defer l.core.mu.Unlock()
+			lease, err := q.core.admit(ctx, &r, asked.Time)
+			q.core.mu.Lock()
+			defer q.core.mu.Unlock()
 			silence.Reset(min(tryLimit/2+4*time.Since(sent), answerIn))
 			if err == nil || errors.Is(err, ErrHeld) {
-				l.inquiry.silent = time.Now() // The store has answered, and owes only the rest.
+				q.inquiry.silent = time.Now() // The store has answered, and owes only the rest.
 			}
 			switch {
-			case err == nil && l.admitFirst(r, grant{lease: lease, term: renew.Term{Asked: asked, Until: lease.Until}}):
+			case err == nil && q.admitFirst(r, grant{lease: lease, term: renew.Term{Asked: asked, Until: lease.Until}}):
 				granted++
 			case err == nil:
-				l.core.undoLocked(lease, time.Now())
+				q.core.undoLocked(lease, time.Now())
 			case mayBeGranted(err):
-				l.core.undoLocked(Lease{Request: r}, time.Now())
+				q.core.undoLocked(Lease{Request: r}, time.Now())
 			}
 		})
 	}
 	all.Wait()
-	l.core.mu.Lock()
-	defer l.core.mu.Unlock()
-	if l.permits = min(l.permits+granted, maxPermits); granted < len(requests) {
-		l.permits = 0
+	q.core.mu.Lock()
+	defer q.core.mu.Unlock()
+	if q.permits = min(q.permits+granted, maxPermits); granted < len(requests) {
+		q.permits = 0
 	}
 }
 
 // admitFirst gives a permit to the first call, which keeps the order of arrival. Guard.mu is held.
-func (l *line) admitFirst(r Request, g grant) bool {
-	c := l.first()
+func (q *queue) admitFirst(r Request, g grant) bool {
+	c := q.first()
 	if c == nil || g.lease.Places == 0 || g.term.Over(renew.Now()) {
 		return false
 	}
 	if r.Queue = c.queues(); !c.wants(r) {
 		return false
 	}
-	l.dismiss(c, nil)
+	q.dismiss(c, nil)
 	c.accept(&g.lease)
 	c.attempts++
-	l.hold(c, g.term)
-	l.holder = nil
+	c.hold(g.term, renew.Now())
 	return true
 }

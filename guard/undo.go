@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 const (
@@ -120,7 +122,7 @@ func (g *core) undoNow(l Lease, by time.Time) error {
 	defer delete(g.sending, l.Owner)
 	g.mu.Unlock()
 	defer g.mu.Lock()
-	ctx, cancel := context.WithTimeout(context.Background(), min(g.attemptLimit(undoAnswer), time.Until(by)))
+	ctx, cancel := context.WithTimeout(untraced.Background, min(g.attemptLimit(undoAnswer), time.Until(by)))
 	defer cancel()
 	return g.store.Release(ctx, l)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/retry"
 )
 
 // startInterval separates the starts of concurrent tests. They open about a hundred stores, whose connections and
@@ -32,6 +33,7 @@ func Verbs(t *testing.T, c Config) {
 	}{
 		{"Do and Value exclude others and return the result", scenario.excludes},
 		{"Acquire holds beyond its TTL and Try is refused", scenario.holds},
+		{"WaitBy ends the wait for a holder here and elsewhere", scenario.givesUpBySchedule},
 		{"Do follows a dead holder", func(s scenario) { s.follows(guard.Do) }},
 		{"Lead follows a dead leader", func(s scenario) { s.follows(guard.Lead) }},
 		{"Holder returns the label and token of the leader", scenario.findsLeader},
@@ -104,6 +106,22 @@ func (s scenario) holds() {
 	assert.NoError(s, lock.Extend(s.ctx))
 	require.NoError(s, lock.Release())
 	s.becomesFree(other.lock)
+}
+
+func (s scenario) givesUpBySchedule() {
+	const pause = 100 * time.Millisecond
+	holder := s.replica()
+	lock, err := guard.Acquire(s.ctx, holder.lock)
+	require.NoError(s, err)
+	for _, r := range []replica{holder, s.replica()} {
+		began := time.Now()
+		n := r.lock.With(guard.WaitBy(retry.Constant(pause).Attempts(3)), guard.Backoff(retry.Default))
+		assert.ErrorIs(s, guard.Do(s.ctx, n, func(context.Context) error { return errWork }), guard.ErrHeld)
+		assert.GreaterOrEqual(s, time.Since(began), 2*pause)
+		require.NoError(s, s.ctx.Err(), "the schedule did not end the wait")
+	}
+	require.NoError(s, lock.Release())
+	s.becomesFree(holder.lock)
 }
 
 func (s scenario) follows(verb func(context.Context, guard.Name, work) error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/runs"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -54,7 +55,7 @@ func newOperator(ctx context.Context, n guard.Name) (*replica, error) {
 	case about.Places > 0:
 		return nil, invalid("%q lets several holders in; use a Guard without AtMost or Shared", n)
 	}
-	return &replica{caller: ctx, standby: ctx, name: n, about: about, since: time.Now()}, nil
+	return &replica{caller: ctx, standby: untraced.Context(ctx), name: n, about: about, since: time.Now()}, nil
 }
 
 func newReplica(ctx context.Context, n guard.Name, fn func(context.Context, time.Time) error) (*replica, error) {

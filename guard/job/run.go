@@ -38,7 +38,7 @@ func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Cont
 		release() // Any number of jobs may run at once.
 		return fn(ctx, due)
 	}
-	standby, stop := context.WithCancelCause(ctx)
+	standby, stop := context.WithCancelCause(r.standby)
 	defer stop(nil)
 	r.standby = standby
 	for ctx.Err() == nil && err == nil && !r.stopped() {

@@ -1,0 +1,221 @@
+package guard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/holdfast-go/holdfast/guard/internal/renew"
+)
+
+// This file is what a queue does with an answer of the store: it records the answer, and announces it to
+// the calls that it concerns. Guard.mu is held.
+
+// obstacle is what kept the waiting calls out at the last answer. It decides which schedule they follow.
+type obstacle int8
+
+const (
+	noObstacle    obstacle = iota // Nothing is known yet.
+	heldNotifying                 // The name is held, and the queue will be notified of the release.
+	heldPolling                   // The name is held on a store that has to be polled.
+	storeDown
+)
+
+// obstacleOf returns what a lease of this process is for the calls behind it. On a Redlock their
+// schedules run as they would behind a holder elsewhere.
+func obstacleOf(l *Lease) obstacle {
+	if l.Nodes > 0 {
+		return heldPolling
+	}
+	return heldNotifying
+}
+
+// hear records the answer to the last request, and returns what it means for the caller. ErrLost means
+// that the request has to be repeated with a new owner.
+func (q *queue) hear(ctx context.Context, got grant, err error) error {
+	in := q.inquiry
+	in.inFlight = false
+	err = q.interpret(ctx, got, err)
+	if err == nil {
+		*in = inquiry{opener: in.opener}
+		q.requests.answered = q.requests.sent
+		q.setObstacle(obstacleOf(&got.lease))
+		q.recordVacancy()
+		return nil
+	}
+	q.permits = 0
+	if errors.Is(err, ErrLost) {
+		in.request, in.known = Request{}, false
+		return err
+	}
+	if !cutOff(ctx, err) {
+		q.recordAnswer(err)
+	}
+	held, refused := errors.AsType[*HeldError](err)
+	hasPosition := refused && held.Wake != nil
+	in.known = in.known || hasPosition || mayBeGranted(err)
+	if !in.known {
+		in.request = Request{} // It has left nothing at the store.
+	}
+	return err
+}
+
+// interpret replaces the results of a request that do not mean what they say.
+func (q *queue) interpret(ctx context.Context, got grant, err error) error {
+	asked := got.term.Asked.Time
+	_, namesHolder := errors.AsType[*HeldError](err)
+	switch {
+	case q.inquiry.request.Floor != 0 && errors.Is(err, ErrInvalid): // It is further ahead of the clock than the store allows.
+		delete(q.core.floors, q.name)
+		return ErrLost
+	case err != nil && errors.Is(context.Cause(ctx), errSilent):
+		return q.core.outage(q.name, asked, nil)
+	case err == nil && got.term.Over(renew.Now()):
+		return fmt.Errorf("%w: the answer for %q took %v, longer than its TTL of %v allows", ErrUnavailable, q.name,
+			time.Since(asked).Round(time.Millisecond), got.lease.TTL)
+	case !namesHolder && errors.Is(err, ErrHeld):
+		return &HeldError{State: State{Name: q.name}}
+	}
+	return err
+}
+
+// recordAnswer records a refusal or a failure.
+func (q *queue) recordAnswer(err error) {
+	in, now := q.inquiry, time.Now()
+	q.requests.answered = q.requests.sent
+	in.answeredAt, in.took, in.queued = now, now.Sub(in.sentAt), in.request.Queue
+	held, refused := errors.AsType[*HeldError](err)
+	switch {
+	case refused:
+		in.answer, in.silent = err, time.Time{}
+		q.recordRemoteHolder()
+		if held.Wake == nil && in.queued {
+			q.setObstacle(heldPolling)
+		} else {
+			q.setObstacle(heldNotifying)
+		}
+	case again(err):
+		in.answer = moreTelling(in.answer, err)
+		q.setObstacle(storeDown)
+	default:
+		in.answer, in.silent = nil, time.Time{}
+		q.setObstacle(noObstacle)
+	}
+}
+
+// again reports whether a call that waits for a lock asks again after err.
+func again(err error) bool { return curable(err) && !fromPanic(err) }
+
+// curable reports whether asking again may help after err.
+func curable(err error) bool {
+	return errors.Is(err, ErrHeld) || errors.Is(err, ErrUnavailable) && !permanent(err)
+}
+
+// setObstacle wakes the waiting calls if their schedule or their limit may change with the obstacle.
+func (q *queue) setObstacle(o obstacle) {
+	if o == q.obstacle {
+		return
+	}
+	q.obstacle, q.inquiry.pace = o, nil
+	if o == storeDown {
+		q.outages++
+		q.inquiry.downSince = q.inquiry.sentAt
+		q.recordOutage()
+	}
+	if o == storeDown || q.scheduled > 0 {
+		for e := q.waiting.Front(); e != nil; e = e.Next() {
+			notify(e.Value.(*call).waiter.notified)
+		}
+	}
+}
+
+// hearHolder takes a state from [HeldError.Holders], unless it is no newer than the last refusal.
+func (q *queue) hearHolder(holder State) {
+	in := q.inquiry
+	last, refused := errors.AsType[*HeldError](in.answer)
+	if !refused || holder.Token <= cmp.Or(last.Token, last.Mark) {
+		return
+	}
+	in.answer, in.answeredAt = &HeldError{State: holder, Wake: last.Wake, Holders: last.Holders}, time.Now()
+	q.recordRemoteHolder()
+	q.announce()
+}
+
+// announce passes the last refusal or outage on to the waiting calls.
+func (q *queue) announce() {
+	held, refused := errors.AsType[*HeldError](q.inquiry.answer)
+	if !refused {
+		if q.obstacle == storeDown {
+			q.announceOutage()
+		}
+		return
+	}
+	if held.Rests || held.Value != "" {
+		q.dismissAll(held, func(c *call) bool { return c.settledBy(held) })
+	}
+	q.announceHolder(held)
+	if first := q.first(); first != nil && first.meet(held) {
+		notify(first.waiter.notified)
+	}
+}
+
+// announceHolder dismisses the calls that wait no longer for a holder, and wakes the other listeners.
+func (q *queue) announceHolder(held *HeldError) {
+	q.trim(held)
+	mayLetGo := held.Kept && q.requests.answered == 1 // The keeper has only now heard that the name is wanted.
+	q.eachListener(func(c *call) {
+		switch {
+		case c.content(held) && !mayLetGo:
+			q.dismiss(c, c.explain(held))
+		case c.isScheduleOver():
+			c.settleLastAttempt()
+		case c.meet(held), c.waiter.schedules != nil:
+			notify(c.waiter.notified)
+		}
+	})
+}
+
+// announceOutage dismisses the calls whose last attempt has failed, and wakes the other listeners.
+func (q *queue) announceOutage() {
+	q.eachListener(func(c *call) {
+		switch {
+		case c.content(q.inquiry.answer), c.isScheduleOver():
+			c.settleLastAttempt()
+		case c.waiter.schedules != nil:
+			notify(c.waiter.notified)
+		}
+	})
+}
+
+// eachListener calls f for the listeners, and removes those that needed only this answer.
+func (q *queue) eachListener(f func(*call)) {
+	for e := q.listeners.Front(); e != nil; {
+		c := e.Value.(*call)
+		e = e.Next()
+		f(c)
+		if c.isWaiting() && !c.needsEachAnswer() {
+			q.stopListening(c)
+		}
+	}
+}
+
+// needsEachAnswer reports whether the next answer may end c's wait, or show its observers the first holder.
+func (c *call) needsEachAnswer() bool {
+	awaitsHolder := c.reportsWaits() && c.seen.holder == nil
+	return c.wait == 0 || awaitsHolder || c.isScheduleOver()
+}
+
+func (q *queue) listen(c *call) {
+	if w := c.waiter; w.listening == nil {
+		w.listening = q.listeners.PushBack(c)
+	}
+}
+
+func (q *queue) stopListening(c *call) {
+	if w := c.waiter; w.listening != nil {
+		q.listeners.Remove(w.listening)
+		w.listening = nil
+	}
+}

@@ -1,0 +1,248 @@
+package guard
+
+import (
+	"time"
+
+	"github.com/holdfast-go/holdfast/retry"
+)
+
+// This file is how a waiting call follows its own schedule while it shares requests with others. Each
+// attempt books a request. If that cannot go at once, the call assumes that the attempt fails as the last
+// request did, and takes as long. So its pauses fall where they would if it were alone. It never gives up
+// on an assumption: the last attempt waits for a real answer. Guard.mu is held, except in a policy.
+
+// shareFor is how long after one request the attempts of all calls but the first are gathered for the
+// next. It is the longest pause of retry.Default, so that a crowd asks hardly more often than one call.
+const shareFor = 250 * time.Millisecond
+
+// pauseMargin is added to each pause. A pause of zero is then no busy loop, and a server that counts whole
+// milliseconds has ended a lease when it is asked again.
+const pauseMargin = time.Millisecond
+
+// schedules is the state of a waiting call that has the option Backoff or WaitBy.
+type schedules struct {
+	backoff, waitBy retry.Policy // Only waitBy may be nil.
+
+	forHolder *schedule // It is suspended during an outage, so that a flapping store cannot renew it.
+	forOutage *schedule
+	outage    int // It is the number of the outage that forOutage belongs to.
+}
+
+// schedule is one run of a policy.
+type schedule struct {
+	policy  retry.Policy
+	pauses  retry.Backoff // It starts when the first attempt has failed.
+	step    step
+	attempt time.Time // The present attempt began then, or the next one will.
+	request int       // Requests from this number on answer the present attempt.
+}
+
+// step is what a schedule is waiting for.
+type step int8
+
+const (
+	stepStart  step = iota // The first attempt has not booked its request yet.
+	stepPause              // The next attempt is not due yet.
+	stepAsk                // The attempt's request has gone at once.
+	stepAssume             // The attempt's request goes later, or none is needed.
+	stepLast               // The policy allows no further attempt.
+)
+
+// newSchedules returns nil for a call that follows the default back-off.
+func (c *call) newSchedules() *schedules {
+	backoff, waitBy := c.guard.policy.backoff, c.guard.policy.waitBy
+	if c.plan.patient {
+		waitBy = nil
+	}
+	if backoff == nil {
+		backoff = waitBy
+	}
+	if backoff == nil || !c.queues() {
+		return nil
+	}
+	return &schedules{backoff: backoff, waitBy: waitBy}
+}
+
+// schedule returns c's schedule for the present obstacle, or nil if it has none.
+func (c *call) schedule() *schedule {
+	q, all := c.queue, c.waiter.schedules
+	if all == nil || q.obstacle == noObstacle {
+		return nil
+	}
+	firstRequest := c.waiter.before.sent + 1
+	if q.obstacle == storeDown {
+		if all.outage != q.outages {
+			all.outage = q.outages
+			all.forOutage = &schedule{policy: all.backoff, attempt: latest(c.began, q.inquiry.downSince), request: firstRequest}
+		}
+		return all.forOutage
+	}
+	policy := all.waitBy
+	if policy == nil && q.obstacle == heldPolling {
+		policy = all.backoff
+	}
+	if policy == nil {
+		return nil
+	}
+	if all.forHolder == nil {
+		all.forHolder = &schedule{policy: policy, attempt: c.began, request: firstRequest}
+	}
+	return all.forHolder
+}
+
+// followSchedule takes the steps that are due, which may end c's wait. It returns when the next one is
+// due, or zero if c will be notified.
+func (c *call) followSchedule() time.Time {
+	for c.isWaiting() {
+		q, s := c.queue, c.schedule()
+		if s == nil {
+			break
+		}
+		switch s.step {
+		case stepStart:
+			s.step = stepAssume
+			if q.polls() && !c.isAttemptAnswered() {
+				q.bookShared(c)
+			}
+		case stepPause:
+			if !reached(s.attempt) {
+				return s.attempt
+			}
+			c.beginAttempt(s)
+		case stepAsk, stepAssume:
+			if end := c.attemptEnd(s); !reached(end) {
+				q.listen(c)
+				return end
+			}
+			c.beginPause(s)
+		case stepLast:
+			c.settleLastAttempt()
+			return time.Time{}
+		}
+	}
+	return time.Time{}
+}
+
+// beginAttempt books a request, unless the queue would be notified of a change anyway.
+func (c *call) beginAttempt(s *schedule) {
+	q := c.queue
+	s.step, s.request = stepAssume, q.requests.sent+1
+	if !q.polls() {
+		return
+	}
+	q.bookShared(c)
+	if c == q.first() {
+		q.bookNow()
+	}
+	if reached(q.inquiry.due) && !q.inquiry.inFlight {
+		s.step = stepAsk
+	}
+}
+
+// attemptEnd returns when the present attempt counts as failed, or zero if that depends on the next answer.
+func (c *call) attemptEnd(s *schedule) time.Time {
+	if !c.queue.polls() || c.isAttemptAnswered() {
+		return s.attempt
+	}
+	in := c.queue.inquiry
+	hasSlowedDown := in.inFlight && time.Since(in.sentAt) > in.took
+	if s.step == stepAsk || hasSlowedDown {
+		return time.Time{}
+	}
+	return s.attempt.Add(in.took)
+}
+
+// beginPause asks the policy what follows a failed attempt. One that panics allows no further attempt.
+func (c *call) beginPause(s *schedule) {
+	pause := retry.Stop
+	c.guard.unlocked(func() {
+		contain("a retry policy", func() {
+			if s.pauses == nil {
+				s.pauses = s.policy()
+			}
+			if s.pauses != nil {
+				pause = s.pauses.NextBackOff()
+			}
+		})
+	})
+	if pause < 0 {
+		s.step = stepLast
+		return
+	}
+	s.step, s.attempt = stepPause, time.Now().Add(pause).Add(pauseMargin)
+}
+
+// settleLastAttempt ends c's wait if its last attempt is known to have failed. Otherwise the next answer decides.
+func (c *call) settleLastAttempt() {
+	q := c.queue
+	switch {
+	case q.holder != nil && !q.holder.done:
+		q.withdraw(c, c.heldBy(q.holderState()))
+	case q.holder != nil || q.inquiry.answer == nil: // A release or a request is on its way.
+		q.listen(c)
+	case c.isAttemptAnswered():
+		q.withdraw(c, c.explain(q.inquiry.answer))
+	default: // The last request is older than the attempt, and the obstacle may have gone since.
+		q.listen(c)
+		q.bookNow()
+	}
+}
+
+func (c *call) isScheduleOver() bool {
+	s := c.schedule()
+	return s != nil && s.step == stepLast
+}
+
+// isAttemptAnswered reports whether the last answer is that of a request from after c's present attempt began.
+func (c *call) isAttemptAnswered() bool {
+	if s := c.schedule(); s != nil {
+		return c.queue.requests.answered >= s.request
+	}
+	return c.queue.requests.answered > c.waiter.before.sent
+}
+
+// polls reports whether only another request can show that the obstacle is gone.
+func (q *queue) polls() bool {
+	return q.inquiry != nil && q.inquiry.answer != nil && q.obstacle != heldNotifying
+}
+
+// bookShared books a request that others can share, early enough for its answer to reach c.
+func (q *queue) bookShared(c *call) {
+	q.book(q.inquiry.sentAt.Add(shareFor))
+	deadline, _ := c.ctx.Deadline()
+	if limit := earliest(deadline, c.waitLimit()); !limit.IsZero() {
+		q.book(time.Now().Add(time.Until(limit) / 2))
+	}
+}
+
+// bookNow has a request sent at once, unless one is in flight.
+func (q *queue) bookNow() {
+	if !q.inquiry.inFlight {
+		q.book(time.Now())
+	}
+}
+
+// book has a request sent no later than at. A request serves all bookings that were made before it.
+func (q *queue) book(at time.Time) {
+	if in := q.inquiry; in.due.IsZero() || at.Before(in.due) {
+		in.due = at
+		notify(in.rebooked)
+	}
+}
+
+// reached reports whether t has come. For it and for earliest the zero time means never.
+func reached(t time.Time) bool { return !t.IsZero() && time.Until(t) <= 0 }
+
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func latest(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}

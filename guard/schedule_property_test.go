@@ -1,0 +1,211 @@
+package guard_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/cenkalti/backoff/v4"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/retry"
+)
+
+// script is what a store does over time, counted from start. A request meets the state at which it is sent.
+type script struct {
+	start   time.Time
+	latency time.Duration
+	outages []downtime
+	held    bool // Another process holds the name throughout.
+	polled  bool
+}
+
+type downtime struct{ from, until time.Duration }
+
+const forEver = 1000 * time.Hour
+
+func (s script) store() guard.Store {
+	store := newFaults()
+	store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+		now := time.Since(s.start)
+		next := slices.IndexFunc(s.outages, func(d downtime) bool { return now < d.until })
+		select {
+		case <-time.After(s.latency):
+		case <-ctx.Done():
+			return guard.Lease{}, ctx.Err()
+		}
+		switch {
+		case next >= 0 && now >= s.outages[next].from:
+			return guard.Lease{}, broken()
+		case !s.held:
+			return store.Store.Acquire(ctx, r)
+		case s.polled:
+			return guard.Lease{}, &guard.HeldError{}
+		}
+		wake := make(chan struct{})
+		if next >= 0 { // A subscription breaks when the outage begins.
+			time.AfterFunc(s.outages[next].from-time.Since(s.start), func() { close(wake) })
+		}
+		return guard.Lease{}, &guard.HeldError{Wake: wake}
+	}
+	return store
+}
+
+// recoversNear reports whether the last request of a call that ends at this time may meet either state.
+func (s script) recoversNear(at time.Duration) bool {
+	return slices.ContainsFunc(s.outages, func(d downtime) bool { return (at - d.until).Abs() <= s.latency })
+}
+
+type dice struct{ *rand.Rand }
+
+func (d dice) upTo(most time.Duration) time.Duration { return 1 + time.Duration(d.Int64N(int64(most))) }
+
+// script returns a free name in an outage, a held name in several outages, or a held name on a healthy store.
+func (d dice) script() script {
+	s := script{start: time.Now(), latency: []time.Duration{0, 2 * time.Millisecond, 40 * time.Millisecond}[d.IntN(3)]}
+	switch d.IntN(3) {
+	case 0:
+		s.outages = []downtime{{0, d.upTo(45 * time.Second)}}
+	case 1:
+		s.held = true
+		from := d.upTo(time.Second)
+		for range d.IntN(4) {
+			until := from + 100*time.Millisecond + d.upTo(3*time.Second)
+			s.outages = append(s.outages, downtime{from, until})
+			from = until + 2*time.Second + d.upTo(time.Second) // Every lone caller sees the store recover.
+		}
+		s.outages = append(s.outages, downtime{from, forEver})
+	default:
+		s.held, s.polled = true, d.IntN(2) == 0
+	}
+	return s
+}
+
+// policy returns a limited schedule without jitter, whose pauses last at most a second.
+func (d dice) policy() retry.Policy {
+	pause, limit := d.upTo(time.Second), d.upTo(5*time.Second)
+	switch d.IntN(4) {
+	case 0:
+		return retry.Constant(pause).Attempts(1 + d.IntN(6))
+	case 1:
+		return retry.Exponential(pause/50, time.Second, 2).Attempts(1 + d.IntN(10))
+	case 2:
+		return retry.Constant(pause).Elapsed(limit)
+	}
+	return retry.From(func() backoff.BackOff {
+		return backoff.NewExponentialBackOff(backoff.WithInitialInterval(pause), backoff.WithRandomizationFactor(0),
+			backoff.WithMaxInterval(time.Second), backoff.WithMaxElapsedTime(limit))
+	})
+}
+
+func (d dice) options(s script) []guard.Option {
+	switch onlyHeld := len(s.outages) == 0; {
+	case onlyHeld && d.IntN(5) == 0:
+		return []guard.Option{guard.Wait(time.Second + d.upTo(5*time.Second))}
+	case onlyHeld && !s.polled, (onlyHeld || !s.held) && d.IntN(2) == 0:
+		return []guard.Option{guard.WaitBy(d.policy())}
+	case !onlyHeld && d.IntN(5) == 0:
+		return nil // The default gives up after 30 s of an outage.
+	}
+	return []guard.Option{guard.Backoff(d.policy())}
+}
+
+// callEnd is how and when a call has ended.
+type callEnd struct {
+	err error
+	at  time.Duration
+}
+
+// Each call is made twice at the same time: in the crowd, and alone with a Guard and a store of its own.
+func TestEachCallOfACrowdGivesUpWhenItWouldAlone(t *testing.T) {
+	compared := 0
+	for seed := range uint64(150) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			bubble(t, func(t *testing.T) { compared += playCrowd(t, dice{rand.New(rand.NewPCG(seed, 0))}) })
+		})
+	}
+	t.Logf("%d calls gave up", compared)
+	assert.Greater(t, compared, 5000)
+}
+
+func playCrowd(t *testing.T, d dice) (compared int) {
+	t.Helper()
+	s, callers := d.script(), 1+d.IntN(100)
+	arrivals := []time.Duration{1, 100 * time.Millisecond, 10 * time.Second}[d.IntN(3)]
+	shared := newGuard(t, s.store())
+	inCrowd, alone, jittered := make([]callEnd, callers), make([]callEnd, callers), make([]bool, callers)
+	var all sync.WaitGroup
+	for i := range callers {
+		arrival, options, own := d.upTo(arrivals), d.options(s), newGuard(t, s.store())
+		jittered[i] = options == nil
+		call := func(g *guard.Guard) callEnd {
+			time.Sleep(arrival)
+			err := guard.Do(t.Context(), g.With(options...).Name("a"), nothing)
+			return callEnd{err, time.Since(s.start)}
+		}
+		all.Go(func() { inCrowd[i] = call(shared) })
+		all.Go(func() {
+			alone[i] = call(own)
+			assert.NoError(t, own.Close(t.Context()))
+		})
+	}
+	all.Wait()
+	require.NoError(t, shared.Close(t.Context()))
+
+	for i, want := range alone {
+		got := inCrowd[i]
+		byChance := jittered[i] && !s.held && (want.at-s.outages[0].until).Abs() < 300*time.Millisecond && want.at > 29*time.Second
+		if byChance || want.err != nil && (s.recoversNear(want.at) || s.recoversNear(got.at-s.latency)) {
+			continue
+		}
+		if want.err == nil {
+			assert.NoError(t, got.err, "call %d of %+v", i, s)
+			continue
+		}
+		compared++
+		assert.Error(t, got.err, "call %d of %+v", i, s)
+		assert.Equal(t, errors.Is(want.err, guard.ErrHeld), errors.Is(got.err, guard.ErrHeld), "call %d: %v", i, got.err)
+		assert.LessOrEqual(t, (got.at - want.at).Abs(), s.latency, "call %d ended at %v, alone at %v: %+v", i, got.at, want.at, s)
+	}
+	return compared
+}
+
+func TestAnOutageBringsNoStormOfRequests(t *testing.T) {
+	requests := func(t *testing.T, waiters int, arrivals time.Duration, options []guard.Option) (sent int32) {
+		t.Helper()
+		bubble(t, func(t *testing.T) {
+			store := newFaults()
+			store.mode.Store(refuses)
+			g := newGuard(t, store, options...)
+			var all sync.WaitGroup
+			for i := range waiters {
+				all.Go(func() {
+					time.Sleep(arrivals * time.Duration(i) / time.Duration(waiters))
+					assert.NoError(t, guard.Do(t.Context(), g.Name("a"), nothing))
+				})
+			}
+			time.Sleep(10 * time.Second)
+			sent = store.acquires.Load()
+			store.mode.Store(passes)
+			all.Wait()
+			require.NoError(t, g.Close(t.Context()))
+		})
+		return sent
+	}
+	for name, options := range map[string][]guard.Option{"default": nil, "a schedule for each": {guard.Backoff(retry.Default)}} {
+		for _, arrivals := range []time.Duration{0, 10 * time.Second} {
+			t.Run(fmt.Sprintf("%s, arriving within %v", name, arrivals), func(t *testing.T) {
+				few, many := requests(t, 10, arrivals, options), requests(t, 1000, arrivals, options)
+				t.Logf("10 waiters: %d requests, 1,000 waiters: %d", few, many)
+				assert.LessOrEqual(t, many, 2*few)
+			})
+		}
+	}
+}

@@ -1,0 +1,288 @@
+package guard_test
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/guard/redlock"
+	"github.com/holdfast-go/holdfast/retry"
+)
+
+// threeTries ends after threeTriesTake, since the Guard adds a millisecond to each pause.
+var threeTries = retry.Constant(500 * time.Millisecond).Attempts(3)
+
+const threeTriesTake = 1002 * time.Millisecond
+
+// startCall makes a call in the background, and returns once that waits. The result has how long it took.
+func startCall(t *testing.T, n guard.Name) <-chan callEnd {
+	t.Helper()
+	began, end := time.Now(), make(chan callEnd, 1)
+	go func() {
+		err := guard.Do(t.Context(), n, nothing)
+		end <- callEnd{err, time.Since(began)}
+	}()
+	synctest.Wait()
+	return end
+}
+
+func (e callEnd) is(t *testing.T, want error, after time.Duration) {
+	t.Helper()
+	assert.ErrorIs(t, e.err, want)
+	assert.Equal(t, after, e.at)
+}
+
+func TestWhichScheduleEndsTheWaitForAHolder(t *testing.T) {
+	for name, row := range map[string]struct {
+		redlock bool
+		options []guard.Option
+		after   time.Duration
+	}{
+		"WaitBy":                   {false, []guard.Option{guard.WaitBy(threeTries)}, threeTriesTake},
+		"WaitBy for a permit":      {false, []guard.Option{guard.WaitBy(threeTries), guard.AtMost(1)}, threeTriesTake},
+		"WaitBy with one attempt":  {false, []guard.Option{guard.WaitBy(threeTries.Attempts(1))}, 0},
+		"WaitBy and a short Wait":  {false, []guard.Option{guard.WaitBy(threeTries), guard.Wait(time.Second)}, time.Second},
+		"Backoff":                  {false, []guard.Option{guard.Backoff(threeTries)}, time.Minute},
+		"Backoff on a Redlock":     {true, []guard.Option{guard.Backoff(threeTries)}, threeTriesTake},
+		"both on a Redlock":        {true, []guard.Option{guard.WaitBy(threeTries), guard.Backoff(threeTries.Attempts(1))}, threeTriesTake},
+		"the default on a Redlock": {true, nil, time.Minute},
+	} {
+		for place, local := range map[string]bool{"here": true, "elsewhere": false} {
+			t.Run(name+", held "+place, func(t *testing.T) {
+				bubble(t, func(t *testing.T) {
+					store := memoryStore(t, row.redlock)
+					g, holder := newGuard(t, store, guard.Wait(time.Minute)).With(row.options...), newGuard(t, store)
+					if local {
+						holder = g
+					}
+					lock, err := guard.Acquire(t.Context(), holder.Name("a"))
+					require.NoError(t, err)
+					var ends []<-chan callEnd
+					for range 40 {
+						ends = append(ends, startCall(t, g.Name("a")))
+						time.Sleep(7 * time.Millisecond)
+					}
+					for _, end := range ends {
+						(<-end).is(t, guard.ErrHeld, row.after)
+					}
+					require.NoError(t, lock.Release())
+					require.NoError(t, g.Close(t.Context()))
+				})
+			})
+		}
+	}
+}
+
+func memoryStore(t *testing.T, asRedlock bool) guard.Store {
+	t.Helper()
+	if !asRedlock {
+		return memstore.New()
+	}
+	store, err := redlock.New([]guard.Store{memstore.New(), memstore.New(), memstore.New()})
+	require.NoError(t, err)
+	return store
+}
+
+func TestAReleaseWakesAWaiterInThePauseOfWaitBy(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		lease := rival(t, store.Store, "a", time.Hour)
+		end := startCall(t, newGuard(t, store, guard.WaitBy(threeTries)).Name("a"))
+		time.Sleep(700 * time.Millisecond)
+		require.NoError(t, store.Release(t.Context(), lease))
+		(<-end).is(t, nil, 700*time.Millisecond)
+		assert.EqualValues(t, 2, store.acquires.Load(), "a waiter that will be notified does not poll")
+	})
+}
+
+func TestWaitByIsTheScheduleOfAnOutageUnlessBackoffIsSet(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		store.mode.Store(refuses)
+		g, waitBy, twoTries := newGuard(t, store), guard.WaitBy(threeTries), guard.Backoff(threeTries.Attempts(2))
+		(<-startCall(t, g.With(waitBy).Name("a"))).is(t, guard.ErrUnavailable, threeTriesTake)
+		(<-startCall(t, g.With(waitBy, twoTries).Name("a"))).is(t, guard.ErrUnavailable, threeTriesTake/2)
+		(<-startCall(t, g.With(twoTries, waitBy).Name("a"))).is(t, guard.ErrUnavailable, threeTriesTake/2)
+		store.mode.Store(passes)
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
+func TestALeaderIgnoresWaitBy(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store, seen := newFaults(), &recorder{}
+		rival(t, store, "a", time.Minute)
+		require.NoError(t, guard.Lead(t.Context(), newGuard(t, store, guard.WaitBy(threeTries), guard.Observe(seen)).Name("a"), nothing))
+		assert.Len(t, seen.calls, 1, "it kept its position")
+	})
+}
+
+// flapping is a store on which every other request fails, and the others find the name held for a minute more.
+func flapping(wake <-chan struct{}) *faults {
+	store := newFaults()
+	store.acquire = func(context.Context, guard.Request) (guard.Lease, error) {
+		if store.acquires.Load()%2 == 0 {
+			return guard.Lease{}, broken()
+		}
+		return guard.Lease{}, &guard.HeldError{State: guard.State{RetryIn: time.Minute}, Wake: wake}
+	}
+	return store
+}
+
+func TestAScheduleBeginsAnewWithEachOutage(t *testing.T) {
+	for _, policy := range []retry.Policy{threeTries, retry.Constant(time.Second).Elapsed(30 * time.Second)} {
+		bubble(t, func(t *testing.T) {
+			g := newGuard(t, flapping(make(chan struct{})), guard.Backoff(policy), guard.Wait(10*time.Minute))
+			(<-startCall(t, g.Name("a"))).is(t, guard.ErrHeld, 10*time.Minute)
+			require.NoError(t, g.Close(t.Context()))
+		})
+	}
+}
+
+func TestAFlappingStoreDoesNotRenewTheScheduleForTheHolder(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		g := newGuard(t, flapping(nil), guard.WaitBy(threeTries), guard.Wait(time.Minute))
+		(<-startCall(t, g.Name("a"))).is(t, guard.ErrHeld, 2*threeTriesTake)
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
+// pausing returns a Guard with one call that has just begun a pause of a minute in an outage.
+func pausing(t *testing.T) (*faults, *guard.Guard, <-chan callEnd) {
+	t.Helper()
+	store := newFaults()
+	store.mode.Store(refuses)
+	g := newGuard(t, store)
+	return store, g, startCall(t, g.With(guard.Backoff(retry.Constant(time.Minute).Attempts(4)), guard.Wait(time.Hour)).Name("a"))
+}
+
+func TestLongPausesAreKept(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store, _, end := pausing(t)
+		time.Sleep(90 * time.Second)
+		store.mode.Store(passes)
+		(<-end).is(t, nil, 2*(time.Minute+time.Millisecond))
+		assert.EqualValues(t, 3, store.acquires.Load())
+	})
+}
+
+func TestNoCallFailsWithAnOutageFromBeforeItBegan(t *testing.T) {
+	for name, option := range map[string]guard.Option{
+		"no limit":     guard.Fair(),
+		"NoWait":       guard.NoWait(),
+		"a short Wait": guard.Wait(10 * time.Millisecond),
+		"one attempt":  guard.Backoff(threeTries.Attempts(1)),
+		"long pauses":  guard.Backoff(retry.Constant(time.Hour)),
+	} {
+		for _, after := range []time.Duration{0, 40 * time.Second} {
+			bubble(t, func(t *testing.T) {
+				store, g, first := pausing(t)
+				time.Sleep(after)
+				store.mode.Store(passes)
+				end := <-startCall(t, g.With(option).Name("a"))
+				assert.NotErrorIs(t, end.err, guard.ErrUnavailable, name)
+				assert.LessOrEqual(t, end.at, 250*time.Millisecond, name)
+				(<-first).is(t, nil, after+end.at)
+			})
+		}
+	}
+}
+
+func TestACancelledCallDoesNotReportAnEarlierOutage(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store, g, first := pausing(t)
+		store.mode.Store(passes)
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Millisecond, cancel)
+		err := guard.Do(ctx, g.Name("a"), nothing)
+		require.ErrorIs(t, err, context.Canceled)
+		require.NotErrorIs(t, err, guard.ErrUnavailable)
+		require.NoError(t, (<-first).err)
+	})
+}
+
+func TestTheFailureOfAnOlderRequestDoesNotEndACall(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := script{start: time.Now(), latency: 100 * time.Millisecond, outages: []downtime{{0, 10 * time.Millisecond}}}
+		n := newGuard(t, s.store(), guard.NoWait()).Name("a")
+		first := startCall(t, n)
+		time.Sleep(50 * time.Millisecond)
+		(<-startCall(t, n)).is(t, nil, 150*time.Millisecond)
+		(<-first).is(t, guard.ErrUnavailable, 100*time.Millisecond)
+	})
+}
+
+func TestEachCallGivesADeadStoreThirtySecondsOfItsOwn(t *testing.T) {
+	for _, mode := range []int32{refuses, frozen} {
+		bubble(t, func(t *testing.T) {
+			store := newFaults()
+			store.mode.Store(mode)
+			g := newGuard(t, store)
+			first := startCall(t, g.Name("a"))
+			time.Sleep(29 * time.Second)
+			(<-startCall(t, g.Name("a"))).is(t, guard.ErrUnavailable, 30*time.Second)
+			(<-first).is(t, guard.ErrUnavailable, 30*time.Second)
+			store.mode.Store(passes)
+			require.NoError(t, g.Close(t.Context()))
+		})
+	}
+}
+
+// The refusal of a call that does not wait has no Wake, which does not mean that the store has to be polled.
+func TestAWaiterBehindATryQueuesAtTheStoreAtOnce(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := script{start: time.Now(), latency: 10 * time.Millisecond}.store()
+		lease := rival(t, store, "a", time.Hour)
+		g := newGuard(t, store, guard.Backoff(threeTries.Attempts(1)))
+		try, waiter := startCall(t, g.Name("a").Wait(0)), startCall(t, g.Name("a"))
+		time.Sleep(time.Second)
+		require.NoError(t, store.Release(t.Context(), lease))
+		(<-try).is(t, guard.ErrHeld, 10*time.Millisecond)
+		(<-waiter).is(t, nil, 1010*time.Millisecond)
+	})
+}
+
+// polledContext counts how often a call looks at it, which it does whenever it wakes up.
+type polledContext struct {
+	context.Context
+	looks *atomic.Int64
+}
+
+func (c polledContext) Err() error {
+	c.looks.Add(1)
+	return c.Context.Err()
+}
+
+func TestAHandOffWakesOnlyTheNextCall(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const waiters = 1000
+		n := newGuard(t, memstore.New(), guard.Observe(&recorder{}), guard.WaitBy(retry.Constant(time.Hour))).Name("a")
+		lock, err := guard.Acquire(t.Context(), n)
+		require.NoError(t, err)
+		var looks atomic.Int64
+		var all sync.WaitGroup
+		for range waiters {
+			all.Go(func() { assert.NoError(t, guard.Do(polledContext{t.Context(), &looks}, n, lasting(time.Millisecond))) })
+		}
+		synctest.Wait()
+		looks.Store(0)
+		require.NoError(t, lock.Release())
+		all.Wait()
+		assert.LessOrEqual(t, looks.Load(), int64(2*waiters))
+	})
+}
+
+func lasting(d time.Duration) func(context.Context) error {
+	return func(context.Context) error {
+		time.Sleep(d)
+		return nil
+	}
+}

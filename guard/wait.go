@@ -1,0 +1,226 @@
+package guard
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"time"
+)
+
+// This file is the life of a call that has to wait, from top to bottom: the call joins the queue of its
+// name, sleeps until it gets the lease or has to give up, and then begins its work or says why not. It
+// does all that on the caller's goroutine.
+//
+// A waiting call sends no request. It follows its own schedule (schedule.go) and books requests, which
+// the queue sends for all its calls (ask.go). Guard.mu is held, except in awaitLease, await and sleep.
+
+// waiter is the state of a call in a queue. Guard.mu protects it.
+type waiter struct {
+	position  *list.Element // It is in queue.waiting, and nil once the wait is over.
+	listening *list.Element // It is in queue.listeners, or nil.
+	notified  chan struct{} // It has room for one notification.
+	alarm     *time.Timer   // It belongs to the caller's goroutine.
+	err       error         // It says why the wait has ended without a lease.
+
+	before    requestCount // The queue had come this far when the call joined.
+	schedules *schedules   // It is nil for the default back-off, which the queue runs for all such calls.
+}
+
+func (c *call) isWaiting() bool { return c.waiter != nil && c.waiter.position != nil }
+
+// join gives c its position in the queue. If the queue keeps an idle lease, c gets that at once.
+func (q *queue) join(c *call) error {
+	if q.take(c) {
+		return nil
+	}
+	q.countBlocked(c)
+	if held := q.refusal(c); held != nil {
+		c.atOnce = true
+		return held
+	}
+	q.add(c, q.requests, c.again)
+	switch {
+	case q.inquiry == nil || q.inquiry.answer == nil: // The store is being asked, or will be after the release.
+	case c.content(q.inquiry.answer): // That answer is older than c, which needs one of its own.
+		q.bookNow()
+	case q.polls():
+		q.bookShared(c)
+	}
+	return nil
+}
+
+// refusal returns the holder that keeps c from joining, or nil if c may wait.
+func (q *queue) refusal(c *call) *HeldError {
+	releasing := q.holder != nil && q.holder.done // Then the store's next answer counts.
+	mayWait := c.wait != 0 || releasing
+	if mayWait && !c.exceeds(q.waiting.Len()) {
+		return nil
+	}
+	return q.knownHolder(c)
+}
+
+// awaitLease waits for c's turn in the queue, and lets its work begin. That may have taken long. If the
+// lease was lost meanwhile, c has to start again, and if the caller's context has ended, it gives up.
+func (c *call) awaitLease() (err error) {
+	if err := c.await(); err != nil {
+		return err
+	}
+	g, valid := c.guard, c.term.Valid()
+	if c.ctx.Err() != nil {
+		valid, err = false, ended(c.ctx, c.name, nil)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if valid && c.barred() {
+		valid, err = false, c.closedError()
+	}
+	if valid && c.lost == nil {
+		c.begin()
+		return nil
+	}
+	c.term.Drop() // Nothing of this lease may touch the next one.
+	if c.lost == nil {
+		c.loseLocked(LostGone, nil)
+	}
+	g.undoLocked(c.lease, time.Now())
+	c.again, c.lease = true, Lease{}
+	return err
+}
+
+// await returns once c's wait in the queue is over. It takes Guard.mu itself.
+func (c *call) await() error {
+	g, w := c.guard, c.waiter
+	if w == nil { // Its first request was granted, or it has taken a kept lease.
+		return nil
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for c.isWaiting() {
+		holder, limit := c.unreportedHolder(), c.waitLimit()
+		var next time.Time
+		if c.ctx.Err() != nil || reached(limit) {
+			c.queue.withdraw(c, c.over(c.queue.lastAnswer(c)))
+		} else {
+			next = c.followSchedule()
+		}
+		g.unlocked(func() {
+			c.reportWaiting(holder)
+			w.sleep(c.ctx, earliest(limit, next))
+		})
+	}
+	return w.err
+}
+
+// waitLimit returns when c gives up whatever its schedule says, or zero if only its context ends the wait.
+func (c *call) waitLimit() time.Time {
+	if c.wait >= 0 {
+		return c.began.Add(c.patience())
+	}
+	if c.queue.obstacle != storeDown {
+		return time.Time{}
+	}
+	if _, hasDeadline := c.ctx.Deadline(); hasDeadline {
+		return time.Time{}
+	}
+	return latest(c.began, c.queue.inquiry.silent).Add(downFor)
+}
+
+// sleep returns when the call is notified, when ctx ends, or at until unless that is zero.
+func (w *waiter) sleep(ctx context.Context, until time.Time) {
+	var alarm <-chan time.Time
+	if !until.IsZero() {
+		if w.alarm == nil {
+			w.alarm = time.NewTimer(time.Until(until))
+		} else {
+			w.alarm.Reset(time.Until(until))
+		}
+		defer w.alarm.Stop()
+		alarm = w.alarm.C
+	}
+	select {
+	case <-w.notified:
+	case <-alarm:
+	case <-ctx.Done():
+	}
+}
+
+// lastAnswer returns what is known to keep the waiting call c out, or nil. An outage counts only if a
+// request has failed since c joined.
+func (q *queue) lastAnswer(c *call) error {
+	if q.obstacle == storeDown && q.requests.answered > c.waiter.before.answered {
+		return q.inquiry.answer
+	}
+	if held := q.knownHolder(c); held != nil {
+		return held
+	}
+	return nil
+}
+
+// knownHolder describes the holder for c. It returns nil if none is known to have kept c out.
+func (q *queue) knownHolder(c *call) *HeldError {
+	if h := q.holder; h != nil {
+		ended := h.began.Add(h.ended)
+		onlyReleasing := h.done && (!c.began.Before(ended) || time.Since(ended) >= silentFor)
+		if onlyReleasing {
+			return nil
+		}
+		return c.heldBy(q.holderState())
+	}
+	in := q.inquiry
+	held, refused := errors.AsType[*HeldError](in.answer)
+	outdated := !in.silent.IsZero() && in.silent.Before(c.began) // The store has been silent for all of c's time.
+	if refused && !outdated {
+		state := held.State
+		state.RetryIn = max(0, state.RetryIn-time.Since(in.answeredAt))
+		return c.heldBy(state)
+	}
+	justReleased := in.released.After(c.began) && time.Since(in.released) < tryLimit
+	if justReleased && q.obstacle != storeDown { // The next answer is on its way.
+		return c.heldBy(State{Name: q.name})
+	}
+	return nil
+}
+
+// over returns the error of a call whose wait is over. last is the store's last answer, or nil.
+func (c *call) over(last error) error {
+	if last == nil && !errors.Is(c.ctx.Err(), context.Canceled) {
+		last = c.noAnswer()
+	} else {
+		last = c.explain(last)
+	}
+	if c.ctx.Err() != nil {
+		return ended(c.ctx, c.name, last)
+	}
+	return last
+}
+
+// noAnswer returns what a call reports about the store if its time ran out before any answer. That is nil
+// if the caller's deadline may merely have ended during an ordinary round trip. Guard.mu is held.
+func (c *call) noAnswer() error {
+	g := c.guard
+	if o := g.renewer.Overload(); o != nil { // Its request was queued behind the renewals.
+		return c.explain(&overloadError{c.name, o})
+	}
+	proven := g.provesOutage(c.ctx, c.queue.owedSince(), silentFor)
+	if !proven && c.ctx.Err() != nil {
+		return nil //nolint:nilerr // The caller reports the error of the context.
+	}
+	return &outageError{name: c.name, address: g.address, took: time.Since(c.began), unproven: !proven}
+}
+
+// explain turns an answer of the store into an error of c, with the time that c has spent.
+func (c *call) explain(answer error) error {
+	if held, refused := errors.AsType[*HeldError](answer); refused {
+		return c.heldBy(held.State)
+	}
+	if again(answer) {
+		return c.guard.outage(c.name, c.began, answer)
+	}
+	return answer
+}
+
+func (c *call) heldBy(holder State) *HeldError {
+	held := &HeldError{State: holder, Waited: time.Since(c.began), Attempts: int(c.attempts)}
+	held.fillServerTime()
+	return held
+}
