@@ -201,5 +201,5 @@ func (s *Store) checkShortestLease(ctx context.Context) (f guard.Finding, err er
 }
 
 func (s *Store) checkWatch(ctx context.Context) (guard.Finding, error) {
-	return guard.Finding{Text: "waiters can watch a lock"}, s.watches.await(ctx, s.client, names, clientv3.WithCreatedNotify())
+	return guard.Finding{Text: "waiters can watch a lock"}, s.watches.await(ctx, s.client, names, anyResponse, clientv3.WithCreatedNotify())
 }

@@ -122,7 +122,7 @@ func (s *Store) decide(ctx context.Context, r guard.Request, p *place, now view,
 		}
 		return s.decide(ctx, r, p, now, sent)
 	case p != nil && r.Queue && holder.Value == "":
-		held.Wake = s.wait(r.Owner, p, now)
+		held.Wake, held.Holders = s.wait(r.Owner, p, now)
 		return guard.Lease{}, held
 	case p != nil:
 		if _, _, err := s.leave(ctx, r.Owner, p); err != nil {

@@ -6,6 +6,8 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // stream carries one renewal after the other. The client could renew a lease by itself, but it opens a
@@ -81,7 +83,7 @@ func (s *Store) stream(ctx context.Context) (one *stream, used bool, err error) 
 	case s.streams.opening <- struct{}{}:
 	}
 	defer func() { <-s.streams.opening }()
-	life, end := context.WithCancel(context.Background())
+	life, end := context.WithCancel(untraced.Background)
 	defer context.AfterFunc(ctx, end)()
 	opened, err := etcdserverpb.NewLeaseClient(s.client.ActiveConnection()).LeaseKeepAlive(life)
 	if err != nil {

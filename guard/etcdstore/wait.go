@@ -8,7 +8,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // claim is how long an owner may take to ask again once it was called. Then it is the next one's turn.
@@ -31,11 +33,18 @@ func (v view) obstacle(p *place) (key string, opts []clientv3.OpOption) {
 	return under(v.name), []clientv3.OpOption{clientv3.WithPrefix(), clientv3.WithFilterPut()} // Any holder may free a permit.
 }
 
-// wait returns what is closed when the owner of p should ask again: when its obstacle has changed.
-func (s *Store) wait(owner string, p *place, now view) <-chan struct{} {
+// wait returns what is closed when the owner of p should ask again: when its obstacle has changed. The
+// second result is for [guard.HeldError.Holders].
+func (s *Store) wait(owner string, p *place, now view) (<-chan struct{}, <-chan guard.State) {
 	key, opts := now.obstacle(p)
+	isChange := anyResponse
+	var holders <-chan guard.State
+	if ahead := now.succession(p); ahead != nil {
+		key, opts = under(now.name), []clientv3.OpOption{clientv3.WithPrefix(), clientv3.WithFilterPut()}
+		isChange, holders = ahead.advance, ahead.holders
+	}
 	opts = append(opts, clientv3.WithRev(now.revision+1))
-	ctx, asked := context.WithCancel(context.Background())
+	ctx, asked := context.WithCancel(untraced.Background)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p.asked = asked
@@ -43,7 +52,7 @@ func (s *Store) wait(owner string, p *place, now view) <-chan struct{} {
 	changed := make(chan struct{})
 	go func() {
 		defer close(changed)
-		if s.watches.await(ctx, s.client, key, opts...) != nil {
+		if s.watches.await(ctx, s.client, key, isChange, opts...) != nil {
 			select {
 			case <-time.After(pollEvery):
 			case <-ctx.Done():
@@ -52,7 +61,7 @@ func (s *Store) wait(owner string, p *place, now view) <-chan struct{} {
 	}()
 	holder, _ := now.holder()
 	go s.watch(ctx, owner, p, changed, time.After(cmp.Or(holder.RetryIn, pollEvery)), wake)
-	return wake
+	return wake, holders
 }
 
 // watch keeps the lease of p until its owner has been called and has asked again, which ends ctx.

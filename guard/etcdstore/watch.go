@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // A stream gets new watches for at least minStreamAge, which limits password checks while watches fail,
@@ -34,15 +35,19 @@ type watches struct {
 	opened time.Time
 }
 
-// await returns nil after the first response to a watch, or if its revision has been compacted.
-func (w *watches) await(ctx context.Context, c *clientv3.Client, key string, opts ...clientv3.OpOption) (err error) {
+// await returns nil after the first response to a watch for which isChange is true, or if its revision has been compacted.
+func (w *watches) await(ctx context.Context, c *clientv3.Client, key string, isChange func([]*clientv3.Event) bool, opts ...clientv3.OpOption) (err error) {
 	defer storekit.Recover(panicked, &err)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var id string
 	for range 2 {
 		id = w.stream(c, id)
-		res, open := <-c.Watch(onStream(ctx, id), key, opts...)
+		responses := c.Watch(onStream(ctx, id), key, opts...)
+		res, open := <-responses
+		for open && res.Err() == nil && !isChange(res.Events) {
+			res, open = <-responses
+		}
 		if open && (res.Err() == nil || res.CompactRevision != 0) {
 			return nil
 		}
@@ -53,6 +58,8 @@ func (w *watches) await(ctx context.Context, c *clientv3.Client, key string, opt
 	}
 	return err
 }
+
+func anyResponse([]*clientv3.Event) bool { return true }
 
 // stream returns the id of the stream to use. It avoids the one that has failed, if any.
 func (w *watches) stream(c *clientv3.Client, failed string) string {
@@ -70,7 +77,7 @@ func (w *watches) stream(c *clientv3.Client, failed string) string {
 // keepOpen saves the logins between waits by watching a key that is never written.
 func keepOpen(c *clientv3.Client, id string) {
 	defer storekit.Recover(panicked, new(error))
-	ctx, cancel := context.WithTimeout(context.Background(), maxStreamAge)
+	ctx, cancel := context.WithTimeout(untraced.Background, maxStreamAge)
 	defer cancel()
 	<-c.Watch(onStream(ctx, id), root)
 }

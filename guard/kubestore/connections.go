@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // With these, a renewal at a third of a 15 s lease has time for several more attempts.
@@ -45,7 +46,7 @@ type connections struct {
 
 func newConnections(client *http.Client, server string) *connections {
 	c := &connections{client: client, probeURL: server + "/version", open: map[*exchange]time.Time{}}
-	c.life, c.end = context.WithCancel(context.Background())
+	c.life, c.end = context.WithCancel(untraced.Background)
 	return c
 }
 

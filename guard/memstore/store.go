@@ -29,9 +29,12 @@ func (s *Store) Acquire(ctx context.Context, r guard.Request) (l guard.Lease, er
 			delete(e.channels, r.Owner)
 		}
 		if held, ok := errors.AsType[*guard.HeldError](err); ok && r.Queue && held.Value == "" {
-			held.Wake = e.channel(r.Owner)
+			held.Wake, held.Holders = e.channel(r.Owner), e.reportsFor(r.Owner)
 		} else if l.Keep {
 			l.Wanted = e.channel(r.Owner)
+		}
+		if err == nil && r.Places == 0 {
+			e.reportHolder(now)
 		}
 		return err
 	})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 const connections = 16
@@ -41,7 +42,7 @@ func newPool(db *sql.DB) *pool {
 	db.SetConnMaxIdleTime(time.Minute) // Firewalls forget idle connections.
 	p := &pool{db: db, running: make(chan struct{}, connections)}
 	p.rights = map[string]*storekit.Access{"SELECT": {}, "INSERT": {}, "UPDATE": {}, "DELETE": {}}
-	p.life, p.end = context.WithCancel(context.Background())
+	p.life, p.end = context.WithCancel(untraced.Background)
 	p.widen()
 	return p
 }

@@ -167,7 +167,7 @@ func (s *Store) Acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 			Rests: said == "rests", Value: value, Age: age(token, at), Clock: clock,
 		}}
 		if waits {
-			held.Wake = s.wait(r, held.RetryIn)
+			held.Wake, held.Holders = s.wait(r, held.RetryIn)
 		} else {
 			s.waiters.drop(r.Owner)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 const (
@@ -50,7 +51,7 @@ func newPool(open func() (*sql.DB, error)) (*pool, error) {
 		return nil, err
 	}
 	p.now.Store(db)
-	p.open, p.end = context.WithCancel(context.Background())
+	p.open, p.end = context.WithCancel(untraced.Background)
 	return p, nil
 }
 

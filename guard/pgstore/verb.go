@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 const (
@@ -48,6 +49,7 @@ func (s *Store) newVerb(columns, function string) *verb {
 }
 
 type call struct {
+	ctx    context.Context // It is the caller's.
 	name   string
 	args   []any  // after the name
 	answer []any  // as for Scan
@@ -83,7 +85,7 @@ func (v *verb) do(ctx context.Context, name string, args []any, answer ...any) (
 
 // submit queues c and waits for its answer.
 func (v *verb) submit(ctx context.Context, c *call) (sent bool, err error) {
-	c.done = make(chan error, 1)
+	c.ctx, c.done = ctx, make(chan error, 1)
 	v.mu.Lock()
 	queued := v.queue.PushBack(c)
 	v.sendLocked()
@@ -123,7 +125,11 @@ func (v *verb) sendLocked() {
 	// No two statements wait for each other's rows if both take them in the same order.
 	slices.SortStableFunc(batch, func(a, b *call) int { return cmp.Compare(a.name, b.name) })
 	v.flying++
-	ctx, cancel := context.WithCancel(context.Background())
+	values := untraced.Background // A statement for several callers belongs in the trace of none.
+	if len(batch) == 1 {
+		values = context.WithoutCancel(batch[0].ctx)
+	}
+	ctx, cancel := context.WithCancel(values)
 	flies := true
 	land := func() {
 		if flies {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 const (
@@ -25,21 +27,22 @@ type waiters struct {
 }
 
 type waiter struct {
-	name   string
-	shared bool
-	wake   chan struct{} // has room for one
-	until  time.Time     // asks again before this, or has left
-	rest   string        // it was told of
+	name    string
+	shared  bool
+	wake    chan struct{} // has room for one
+	holders storekit.Holders
+	until   time.Time // asks again before this, or has left
+	rest    string    // it was told of
 }
 
-// wait returns what receives when r should be asked again.
-func (s *Store) wait(r guard.Request, retryIn time.Duration) <-chan struct{} {
+// wait returns the channels for the refusal of r.
+func (s *Store) wait(r guard.Request, retryIn time.Duration) (wake <-chan struct{}, holders <-chan guard.State) {
 	ws := &s.waiters
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	w := ws.byOwner[r.Owner]
 	if w == nil {
-		w = &waiter{name: r.Name, shared: r.Places > 0, wake: make(chan struct{}, 1)}
+		w = &waiter{name: r.Name, shared: r.Places > 0, wake: make(chan struct{}, 1), holders: storekit.NewHolders()}
 		ws.byOwner[r.Owner] = w
 		if ws.came == nil {
 			ws.came = make(chan struct{}, 1)
@@ -51,7 +54,7 @@ func (s *Store) wait(r guard.Request, retryIn time.Duration) <-chan struct{} {
 		fire(ws.came)
 	}
 	w.until = time.Now().Add(retryIn + alive)
-	return w.wake
+	return w.wake, w.holders
 }
 
 func (ws *waiters) drop(owner string) {
@@ -82,6 +85,7 @@ func (ws *waiters) list() (names, owners []string, shared bool) {
 
 // watch looks until nobody waits.
 func (s *Store) watch(came <-chan struct{}) {
+	holdersRead := time.Now()
 	for pause := firstLook; ; {
 		select {
 		case <-came: // its holder may leave soon, or have left while we were told to wait
@@ -92,25 +96,34 @@ func (s *Store) watch(came <-chan struct{}) {
 		if len(names) == 0 {
 			return
 		}
-		pause = s.look(names, owners, shared)
+		withHolders := time.Since(holdersRead) >= holdersEvery
+		if withHolders {
+			holdersRead = time.Now()
+		}
+		pause = s.look(names, owners, shared, withHolders)
 	}
 }
 
 // look wakes those who should ask again, and returns when to look next.
-func (s *Store) look(names, owners []string, shared bool) time.Duration {
-	ctx, cancel := context.WithTimeout(context.Background(), alive)
+func (s *Store) look(names, owners []string, shared, withHolders bool) time.Duration {
+	ctx, cancel := context.WithTimeout(untraced.Background, alive)
 	defer cancel()
-	var called string
+	var called, holders string
 	var pause int64
 	function := "holdfast_called"
 	if shared { // An older release may have restored its holdfast_called, which knows no permits.
 		function = "holdfast_due"
 	}
-	err := s.ask(ctx, `SELECT called, pause FROM `+s.qualified(function)+`(string_to_array(`+s.configured("$1::text")+`, E'\n'), string_to_array($2, E'\n'))`,
-		[]any{strings.Join(names, "\n"), strings.Join(owners, "\n")}, &called, &pause) // each driver has its own arrays
+	holdersColumn := "''"
+	if withHolders {
+		holdersColumn = s.newHolders()
+	}
+	err := s.ask(ctx, `SELECT called, pause, `+holdersColumn+` FROM `+s.qualified(function)+`(string_to_array(`+s.configured("$1::text")+`, E'\n'), string_to_array($2, E'\n'))`,
+		[]any{strings.Join(names, "\n"), strings.Join(owners, "\n")}, &called, &pause, &holders) // each driver has its own arrays
 	if err != nil {
 		return slowLook // waiters ask by themselves when a lease may be over
 	}
+	s.waiters.report(holders)
 	for c := range strings.FieldsSeq(called) {
 		s.waiters.call(c[:22], c[22:])
 	}

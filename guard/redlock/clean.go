@@ -6,6 +6,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 const (
@@ -69,7 +70,7 @@ func (n *node) sweep() {
 		next := n.dirty[0]
 		n.mu.Unlock()
 
-		ctx, cancel := context.WithTimeoutCause(context.Background(), time.Second, errNodeLimit)
+		ctx, cancel := context.WithTimeoutCause(untraced.Background, time.Second, errNodeLimit)
 		err := storekit.Call(panicked, func() error { return n.Store.Release(ctx, abandoned(next.left())) })
 		cancel()
 		if err == nil || isLost(err) || permanent(err) && !storekit.IsPanic(err) || time.Now().After(next.until) {

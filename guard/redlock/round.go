@@ -162,7 +162,7 @@ func (q *quorum) gate(ctx context.Context, r guard.Request, rivals *rivalry, wai
 			unsure = append(unsure, n)
 		case waits && h.Token != rivals.before(n, h.Token) && !h.Foreign && !h.Rests:
 			answer := *h
-			answer.Wake, held = nil, &answer
+			answer.Wake, answer.Holders, held = nil, nil, &answer
 		case len(v.held) > len(q.nodes)-q.need:
 			if _, coolDown := v.coolDown(q.need); coolDown || v.disputed(q.need) {
 				return true // All nodes have to be heard, and perhaps repaired.

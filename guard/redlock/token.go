@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // align raises grants that came too late to count to the token of the majority,
@@ -19,7 +20,7 @@ func (q *quorum) align(grants <-chan reply, token fence.Token, counted []reply) 
 		case a := <-grants:
 			if a.lease.Token < token && !slices.ContainsFunc(counted, func(c reply) bool { return c.node == a.node }) {
 				go func() {
-					ctx, cancel := context.WithTimeoutCause(context.Background(), q.limitFor(a.lease.TTL), errNodeLimit)
+					ctx, cancel := context.WithTimeoutCause(untraced.Background, q.limitFor(a.lease.TTL), errNodeLimit)
 					defer cancel()
 					a.lease.Token = token
 					_, _ = a.node.renew(ctx, a.lease)

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/record"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // Each write carries the whole record, so everything in it is bounded.
@@ -54,7 +55,7 @@ func New(b Backend) *Store { return NewSkewed(b, 0) }
 func NewSkewed(b Backend, margin time.Duration) *Store {
 	s := &Store{backend: b, margin: margin, id: rand.Text()[:13], batches: map[string]*batch{}, written: map[string]Row{}, polls: make(chan struct{}, pollsAtOnce)}
 	s.poster, _ = b.(Poster)
-	s.life, s.end = context.WithCancelCause(context.Background())
+	s.life, s.end = context.WithCancelCause(untraced.Background)
 	s.working = context.WithValue(s.life, workerKey{}, true)
 	s.sweeper.running = make(chan struct{}, sweepsAtOnce)
 	s.waiters.names = map[string]*watch{}
@@ -88,7 +89,7 @@ func (s *Store) Acquire(ctx context.Context, q guard.Request) (guard.Lease, erro
 		defer s.hideMargin(&res.held.State)
 	}
 	if held := res.held; held != nil && q.Queue && held.Value == "" && (res.position >= 0 || s.poster == nil) {
-		held.Wake = s.follow(q, res, reports)
+		held.Wake, held.Holders = s.follow(q, res, reports)
 		return guard.Lease{}, held
 	}
 	switch s.unfollow(q); {

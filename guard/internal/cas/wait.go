@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/record"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
@@ -42,6 +43,8 @@ type watch struct {
 
 type waiter struct {
 	wake     chan struct{}
+	holders  storekit.Holders
+	holder   fence.Token // It is that of the last holder that the waiter has heard of.
 	asked    time.Time
 	due      time.Time // when it asks again by itself
 	coolDown bool
@@ -54,8 +57,8 @@ func (ws *waiters) minPause() time.Duration {
 	return time.Duration(len(ws.names)) * time.Millisecond
 }
 
-// follow returns the channel that tells q's owner to ask again. Its request began after that many reports.
-func (s *Store) follow(q guard.Request, res result, reports int64) <-chan struct{} {
+// follow returns the channels for the refusal of q. Its request began after that many reports.
+func (s *Store) follow(q guard.Request, res result, reports int64) (wake <-chan struct{}, holders <-chan guard.State) {
 	ws, now := &s.waiters, time.Now()
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -66,7 +69,7 @@ func (s *Store) follow(q guard.Request, res result, reports int64) <-chan struct
 		ws.names[q.Name] = w
 		go s.observe(ctx, q.Name, w)
 	}
-	one := &waiter{make(chan struct{}, 1), now, now.Add(res.held.RetryIn), res.held.Rests}
+	one := &waiter{make(chan struct{}, 1), storekit.NewHolders(), res.held.Token, now, now.Add(res.held.RetryIn), res.held.Rests}
 	w.owners[q.Owner] = one
 	if left := res.held.RetryIn; left > 0 && left <= s.margin { // The waiter will not see this time; see hideMargin.
 		time.AfterFunc(left, one.notify)
@@ -74,7 +77,7 @@ func (s *Store) follow(q guard.Request, res result, reports int64) <-chan struct
 	if s.poster == nil && w.report > reports && w.concerns(one) { // An event may have overtaken the refusal.
 		one.notify()
 	}
-	return one.wake
+	return one.wake, one.holders
 }
 
 func (s *Store) unfollow(q guard.Request) {
@@ -140,6 +143,7 @@ func (s *Store) report(name string, w *watch, row Row, sent time.Time) {
 			w.changed, w.pace = now, now.Sub(w.changed)/time.Duration(max(w.ahead-ahead, 1))
 		}
 		w.seen, w.seenAt, w.report, w.ahead = row.Blocker(row.Now), now, ws.reports.Add(1), ahead
+		s.reportHolder(w)
 	}
 	for owner, one := range w.owners {
 		switch {
@@ -154,6 +158,21 @@ func (s *Store) report(name string, w *watch, row Row, sent time.Time) {
 	}
 	maps.DeleteFunc(w.owners, func(_ string, one *waiter) bool { return now.Sub(one.due) > forgetAfter })
 	ws.closeIfUnusedLocked(name, w)
+}
+
+// reportHolder shows the waiters who has the name now, if that is an exclusive holder.
+func (s *Store) reportHolder(w *watch) {
+	holder := w.seen
+	if holder.Token == 0 || holder.Rests {
+		return
+	}
+	s.hideMargin(&holder)
+	for _, one := range w.owners {
+		if one.holder != holder.Token {
+			one.holder = holder.Token
+			one.holders.Report(holder)
+		}
+	}
 }
 
 // concerns reports whether the name will be free before a waiter without a queue asks again, or has

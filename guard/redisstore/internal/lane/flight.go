@@ -8,6 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // flight is a batch on its way to the server. It is reused unless one of its timers has fired.
@@ -23,7 +24,7 @@ type flight struct {
 }
 
 func (l *lane) newFlight() *flight {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(untraced.Background)
 	f := &flight{lane: l, ctx: ctx}
 	f.limit = time.AfterFunc(answerWithin, func() { f.land(overdue) })
 	f.hurry = time.AfterFunc(quickWithin, cancel)
@@ -117,6 +118,6 @@ func (f *flight) land(s signal) {
 		q.done <- s
 	}
 	l.flying--
-	l.callLocked(context.Background(), now) // The goroutine that was woken last runs first.
+	l.callLocked(untraced.Background, now) // The goroutine that was woken last runs first.
 	l.mu.Unlock()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // The sizes and widths were chosen by measurement. A width is a number of batches in flight.
@@ -126,7 +127,7 @@ func (l *lane) withdraw(q *Request) bool {
 	case l.leader == q:
 		l.called, l.leader = false, nil
 		l.flying--
-		l.callLocked(context.Background(), time.Now())
+		l.callLocked(untraced.Background, time.Now())
 	default:
 		return false
 	}
@@ -182,6 +183,6 @@ func (l *lane) takeLocked(leader *Request) *flight {
 		f.batch = l.queue.take(f.batch, maxBatch)
 	}
 	l.called, l.leader, l.lastSize = false, nil, len(f.batch)
-	l.callLocked(context.Background(), f.sent)
+	l.callLocked(untraced.Background, f.sent)
 	return f
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // Lanes send the requests of one client. Each node has a lane of its own, so that one
@@ -98,7 +100,7 @@ func (l *Lanes) Node(key string) string {
 	if !is || !l.answered.Load() {
 		return ""
 	}
-	c, err := cluster.MasterForKey(context.Background(), key)
+	c, err := cluster.MasterForKey(untraced.Background, key)
 	if err != nil {
 		return ""
 	}
@@ -136,7 +138,7 @@ func (l *Lanes) Gather() (waiting func() int, send func()) {
 		one.flying -= maxWidth - 1
 		f := one.newFlight()
 		f.sent, f.batch = time.Now(), one.queue.take(nil, one.queue.len())
-		go f.send(context.Background())
+		go f.send(untraced.Background)
 	}
 	return waiting, send
 }
