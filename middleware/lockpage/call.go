@@ -173,6 +173,9 @@ func (p *Page) End(ctx context.Context, o guard.Outcome) {
 		r.count(l, 0, -1)
 	}
 	c.ended, l.before, l.used = true, l.used, age
+	if !c.granted.IsZero() {
+		l.released = age
+	}
 	i := slices.Index(l.calls, c)
 	l.calls = slices.Delete(l.calls, i, i+1)
 	if len(l.calls) == 0 && cap(l.calls) > 16 {

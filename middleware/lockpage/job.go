@@ -78,7 +78,7 @@ func (c *call) failedRun(e guard.Event) *runs.Run {
 
 // lastRun returns the newer of the store's record and a failure in this process. r.mu is held.
 func (r *record) lastRun(l *lock, a answer) *runs.Run {
-	outdated := a.run == nil || a.run.Ended.IsZero() && a.run.Holder == r.self && r.age(a.loaded) < l.used
+	outdated := a.run == nil || a.run.Ended.IsZero() && a.run.Holder == r.self && r.age(a.loaded) < l.released
 	if outdated || l.failed != nil && !l.failed.Precedes(a.run.Token) {
 		return l.failed
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // A scan makes the server look at every saved value, so the pause after it grows with what it has cost.
@@ -58,7 +59,7 @@ func (p *Page) scannedJobs(ctx context.Context, reachable bool) jobScan {
 		go func() {
 			defer close(done)
 			began := time.Now()
-			entries, err := p.listJobs(context.WithoutCancel(ctx))
+			entries, err := p.listJobs(untraced.Context(context.WithoutCancel(ctx)))
 			s.finish(began, entries, err)
 		}()
 		select {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/runs"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // How the store is asked while somebody watches.
@@ -65,7 +66,7 @@ func (ls *looks) look(ctx context.Context, names []string) (service, map[string]
 		ls.service.failed = 0
 	}
 	ls.last = time.Now()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lookLimit)
+	ctx, cancel := context.WithTimeout(untraced.Context(context.WithoutCancel(ctx)), lookLimit)
 	defer cancel()
 	if next := ls.ask(ctx, names); next != nil {
 		ls.more(ctx, next)

@@ -40,6 +40,7 @@ type lock struct {
 	waiting     int
 	holding     int
 	used        time.Duration // when a call ended last
+	released    time.Duration // The last call that had the lock ended then, which outdates what the store said before.
 	before      time.Duration // when the one before it did
 	last        holds
 	longest     peak      // of waits

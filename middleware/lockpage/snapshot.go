@@ -195,7 +195,7 @@ func (r *record) copyOf(l *lock, now time.Time, a answer) seen {
 // holder returns who has the lock elsewhere, by the newer of what the store told a call that
 // waits and what it answered the page.
 func (l *lock) holder(answered time.Duration, a answer) *holder {
-	if a.at.IsZero() || answered < l.used || l.elsewhere != nil && l.elsewhere.seen.After(a.at) {
+	if a.at.IsZero() || answered < l.released || l.elsewhere != nil && l.elsewhere.seen.After(a.at) {
 		return l.elsewhere
 	}
 	return a.holder
