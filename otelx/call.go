@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/trace"
@@ -32,9 +33,9 @@ type call struct {
 	entered bool
 	lost    bool
 	ranJob  bool
-	waiter  bool // counted in waiters
-	lease   bool // counted in leases
-	holders []trace.Link
+	waiter  bool             // counted in waiters
+	lease   bool             // counted in leases
+	met     *guard.HeldError // It is the last holder that the call has met.
 }
 
 // callKey has the observer in it, so that two in one Guard keep apart.
@@ -66,11 +67,11 @@ func (c *call) wait(held *guard.HeldError) {
 		c.waited = true
 		c.waiter = c.add(c.o.waiters, 1)
 	}
-	c.meet(held)
+	c.met = held
 }
 
 // enter is the beginning of the work.
-func (c *call) enter(took time.Duration) {
+func (c *call) enter(took time.Duration, blocker *guard.Blocker) {
 	if c == nil {
 		return
 	}
@@ -85,7 +86,7 @@ func (c *call) enter(took time.Duration) {
 	if !c.lost {
 		c.lease = c.add(c.o.leases, 1)
 	}
-	c.waitEnded(guard.Outcome{Result: outcome})
+	c.waitEnded(guard.Outcome{Result: outcome, Blocker: blocker})
 }
 
 // lose ends the lease before the call ends. It may overtake enter.
@@ -122,13 +123,14 @@ func (c *call) end(out guard.Outcome) {
 // no event told of it.
 func (c *call) refused(out guard.Outcome) {
 	if held, ok := errors.AsType[*guard.HeldError](out.Err); ok {
-		c.waited = true
-		c.meet(held)
+		c.waited, c.met = true, held
 	}
 	record(c, c.o.acquire, out.Waited, c.class, out.Result, out.ErrorType)
 	c.waitEnded(out)
-	if out.Result == guard.ResultRefused {
-		for _, l := range c.holders {
+	if out.Result == guard.ResultRefused && c.span.IsRecording() {
+		blocker := c.blocker(out)
+		c.span.SetAttributes(c.o.blamed(nil, blocker)...)
+		for _, l := range c.o.links(blocker) {
 			c.span.AddLink(l)
 		}
 	}
@@ -145,8 +147,10 @@ func (c *call) waitEnded(out guard.Outcome) {
 	if !c.waited || out.Result == guard.ResultRefused || !c.span.IsRecording() {
 		return
 	}
-	attrs := append(c.o.described(c.about), outcomeKey.String(out.Result))
-	_, span := c.o.tracer.Start(c, c.class.wait, trace.WithTimestamp(c.about.At), trace.WithLinks(c.holders...),
+	blocker := c.blocker(out)
+	attrs := c.o.described(make([]attribute.KeyValue, 0, 7), c.about)
+	attrs = append(c.o.blamed(attrs, blocker), outcomeKey.String(out.Result))
+	_, span := c.o.tracer.Start(c, c.class.wait, trace.WithTimestamp(c.about.At), trace.WithLinks(c.o.links(blocker)...),
 		trace.WithAttributes(append(attrs, c.class.attrs...)...))
 	c.status(span, out)
 	span.End()

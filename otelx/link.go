@@ -2,6 +2,7 @@ package otelx
 
 import (
 	"context"
+	"strings"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/propagation"
@@ -9,10 +10,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 )
-
-// maxLinks is how many holders a wait is linked to: the first ones, whom a long
-// wait is mostly due to.
-const maxLinks = 8
 
 // carrier is the one header that is kept beside a lease. Tracestate has no bound
 // that would let it be stored, and baggage is nobody else's business.
@@ -41,25 +38,69 @@ func traceparent(ctx context.Context) string {
 	return string(c)
 }
 
-// meet keeps a link to the holder's span. What was stored beside the lease may be
-// anything; no link is made of what is not a traceparent.
-func (c *call) meet(held *guard.HeldError) {
-	if held == nil || held.Trace == "" || c.o.noLink || len(c.holders) == maxLinks || !c.span.IsRecording() {
-		return
+// spanOf parses what was stored beside a lease. That may be anything, so the result may be invalid.
+func spanOf(traceparent string) trace.SpanContext {
+	if traceparent == "" {
+		return trace.SpanContext{}
 	}
-	stored := carrier(held.Trace)
-	holder := trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(), &stored))
-	if !holder.IsValid() {
-		return
+	stored := carrier(traceparent)
+	return trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(), &stored))
+}
+
+// blocker returns who has kept the call out, or nil. A call that has spent no time behind a holder blames
+// the one that it has met.
+func (c *call) blocker(out guard.Outcome) *guard.Blocker {
+	if out.Blocker != nil || c.met == nil {
+		return out.Blocker
 	}
-	for _, l := range c.holders {
-		if l.SpanContext.Equal(holder) {
-			return
+	return &guard.Blocker{Holder: c.met.Holder, Trace: c.met.Trace, Token: c.met.Token, Kept: c.met.Kept}
+}
+
+// blamed appends the attributes that name the main blocker, which do not depend on its sampling.
+func (o *observer) blamed(attrs []attribute.KeyValue, main *guard.Blocker) []attribute.KeyValue {
+	if main == nil {
+		return attrs
+	}
+	if main.Holder != "" && !o.hideNames {
+		attrs = append(attrs, blockerLabelKey.String(strings.ToValidUTF8(main.Holder, "?"))) // OTLP refuses other text.
+	}
+	if main.Token != 0 {
+		attrs = append(attrs, blockerTokenKey.Int64(int64(main.Token)))
+	}
+	if main.For > 0 {
+		attrs = append(attrs, blockerTimeKey.Float64(main.For.Seconds()))
+	}
+	return attrs
+}
+
+// links leads to the spans of the blockers that were sampled, the longest first.
+func (o *observer) links(main *guard.Blocker) (links []trace.Link) {
+	if o.noLink {
+		return nil
+	}
+	for b := main; b != nil; b = b.Next {
+		span := spanOf(b.Trace)
+		if !span.IsValid() {
+			continue
 		}
+		attrs := []attribute.KeyValue{tokenKey.Int64(int64(b.Token)), blockerTimeKey.Float64(b.For.Seconds())}
+		if b.Kept {
+			attrs = append(attrs, keptKey.Bool(true))
+		}
+		links = append(links, trace.Link{SpanContext: span, Attributes: attrs})
 	}
-	attrs := []attribute.KeyValue{tokenKey.Int64(int64(held.Token))}
-	if held.Kept {
-		attrs = append(attrs, keptKey.Bool(true))
+	return links
+}
+
+var handedOn = []attribute.KeyValue{handedOnKey.Bool(true)}
+
+// linkSuccessor leads on to the call that got the lease from c. Other processes know only the call that
+// got it from the store.
+func (c *call) linkSuccessor(traceparent string) {
+	if c == nil || c.o.noLink || !c.span.IsRecording() {
+		return
 	}
-	c.holders = append(c.holders, trace.Link{SpanContext: holder, Attributes: attrs})
+	if successor := spanOf(traceparent); successor.IsValid() {
+		c.span.AddLink(trace.Link{SpanContext: successor, Attributes: handedOn})
+	}
 }

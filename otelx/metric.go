@@ -20,10 +20,10 @@ func newInstruments(m metric.Meter) instruments {
 	return instruments{
 		acquire: seconds(m, "distributed_lock.acquire.duration",
 			"Time from the beginning of a call to the grant of the lock, or to giving up.",
-			.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30, 60),
+			.0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 1.5, 2, 2.5, 3, 4, 5, 10, 30, 60),
 		hold: seconds(m, "distributed_lock.hold.duration",
 			"Time from the grant of the lock until others could enter.",
-			.001, .005, .01, .05, .1, .5, 1, 5, 10, 30, 60, 300),
+			.001, .005, .01, .05, .1, .5, 1, 1.5, 2, 2.5, 3, 4, 5, 10, 30, 60, 300),
 		waiters:    gauge(m, "distributed_lock.waiters", "{waiter}", "Calls of this process that wait for a lock now."),
 		leases:     gauge(m, "distributed_lock.leases", "{lease}", "Leases that this process holds now."),
 		renewals:   counter(m, "distributed_lock.renewals", "{renewal}", "Renewals of leases, confirmed and failed."),

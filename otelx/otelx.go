@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 	semconv "go.opentelemetry.io/otel/semconv/v1.40.0"
 	"go.opentelemetry.io/otel/trace"
@@ -54,13 +55,13 @@ func MeterProvider(p metric.MeterProvider) Option {
 	})
 }
 
-// HideNames keeps the names of locks, and the texts of errors, which contain
-// them, off spans. The metrics of a job then have its class in place of its name. Other metrics
-// never have either.
+// HideNames keeps the names of locks, the labels of their holders and the texts of errors
+// off spans. The metrics of a job then have its class in place of its name. Other metrics
+// never have any of these.
 func HideNames() Option { return option(func(c *config) { c.hideNames = true }) }
 
 // NoHolderLink stores no traceparent beside the leases of this process, and
-// makes no links to the holders it meets.
+// makes no links to other holders. A wait still has the label and token of its blocker.
 func NoHolderLink() Option { return option(func(c *config) { c.noLink = true }) }
 
 // New returns an Observer that makes spans and metrics. It is safe for concurrent
@@ -124,7 +125,7 @@ func (o *observer) Begin(ctx context.Context, g guard.Call) context.Context {
 	g.At = time.Now() // a wait span must not begin before its parent
 	c := &call{Context: spanCtx, o: o, about: g, class: class, span: span}
 	if span.IsRecording() {
-		span.SetAttributes(o.described(g)...)
+		span.SetAttributes(o.described(make([]attribute.KeyValue, 0, 2), g)...)
 		if span.SpanContext().IsSampled() && !o.noLink {
 			c.Context = guard.WithTrace(spanCtx, traceparent(spanCtx))
 			return c
@@ -146,7 +147,9 @@ func (o *observer) Event(ctx context.Context, e guard.Event) {
 	case guard.Waiting:
 		c.wait(e.Holder)
 	case guard.Granted:
-		c.enter(e.At.Sub(e.Call.At))
+		c.enter(e.At.Sub(e.Call.At), e.Blocker)
+	case guard.HandedOn:
+		c.linkSuccessor(e.Successor)
 	case guard.Renewed:
 		count(ctx, o.renewals, class, nil)
 	case guard.RenewFailed:
@@ -162,7 +165,7 @@ func (o *observer) Event(ctx context.Context, e guard.Event) {
 		}
 	case guard.Stale:
 		count(ctx, o.rejections, class, nil)
-	case guard.ReleaseFailed, guard.HandedOn: // the end of the call tells of the first
+	case guard.ReleaseFailed: // The end of the call reports it.
 	}
 }
 
