@@ -1,0 +1,122 @@
+// Package traces_test judges the traces of several replicas on real servers, with the OpenTelemetry SDK and
+// the instrumentation that users put on their clients.
+package traces_test
+
+import (
+	"context"
+	"database/sql"
+	"testing"
+
+	"github.com/XSAM/otelsql"
+	_ "github.com/go-sql-driver/mysql"
+	_ "github.com/jackc/pgx/v5/stdlib"
+	"github.com/redis/go-redis/extra/redisotel/v9"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+	"go.opentelemetry.io/otel/trace"
+	"go.uber.org/zap"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/etcdstore"
+	"github.com/holdfast-go/holdfast/guard/mysqlstore"
+	"github.com/holdfast-go/holdfast/guard/pgstore"
+	"github.com/holdfast-go/holdfast/guard/redisstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/etcd"
+	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
+	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/otelx"
+)
+
+// server starts a server, and returns a function that connects one replica to it.
+type server func(*testing.T, trace.TracerProvider) (connect func() guard.Store)
+
+func redisServer(t *testing.T, tracers trace.TracerProvider) func() guard.Store {
+	t.Helper()
+	address := redistest.Start(t).Addr()
+	return func() guard.Store {
+		client := redistest.ClientAt(t, address, redistest.Unhurried)
+		require.NoError(t, redisotel.InstrumentTracing(client, redisotel.WithTracerProvider(tracers)))
+		store, err := redisstore.New(client)
+		require.NoError(t, err)
+		return store
+	}
+}
+
+func postgresServer(t *testing.T, tracers trace.TracerProvider) func() guard.Store {
+	t.Helper()
+	dsn := postgres.Start(t)
+	driver := prepareSQL(t, tracers, "pgx", dsn, pgstore.Schema())
+	return func() guard.Store {
+		store, err := pgstore.Open(driver, dsn)
+		require.NoError(t, err)
+		t.Cleanup(func() { assert.NoError(t, store.Close()) })
+		return store
+	}
+}
+
+func mariaDBServer(t *testing.T, tracers trace.TracerProvider) func() guard.Store {
+	t.Helper()
+	dsn := mysqlserver.Use(t, mysqlserver.MariaDB).DSN()
+	driver := prepareSQL(t, tracers, "mysql", dsn, mysqlstore.Schema())
+	return func() guard.Store {
+		store, err := mysqlstore.Open(driver, dsn)
+		require.NoError(t, err)
+		t.Cleanup(func() { assert.NoError(t, store.Close()) })
+		return store
+	}
+}
+
+// prepareSQL applies a schema, and returns the name of the driver with otelsql around it.
+func prepareSQL(t *testing.T, tracers trace.TracerProvider, driver, dsn, schema string) string {
+	t.Helper()
+	db, err := sql.Open(driver, dsn)
+	require.NoError(t, err)
+	defer db.Close()
+	_, err = db.ExecContext(t.Context(), schema)
+	require.NoError(t, err)
+	traced, err := otelsql.Register(driver, otelsql.WithTracerProvider(tracers))
+	require.NoError(t, err)
+	return traced
+}
+
+func etcdServer(t *testing.T, _ trace.TracerProvider) func() guard.Store {
+	t.Helper()
+	url := etcd.URL(proc.Use(t, etcd.Spec("--unsafe-no-fsync")).Port)
+	return func() guard.Store {
+		client, err := clientv3.New(clientv3.Config{Endpoints: []string{url}, Logger: zap.NewNop()})
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = client.Close() })
+		return etcdstore.New(client)
+	}
+}
+
+// fleet is three replicas that share nothing but a server and the collector of their spans.
+type fleet struct {
+	replicas []replica
+	spans    *tracetest.SpanRecorder
+	tracer   trace.Tracer
+}
+
+type replica struct {
+	*guard.Guard
+	label string
+}
+
+func newFleet(t *testing.T, start server, sampler sdktrace.Sampler) fleet {
+	t.Helper()
+	spans := tracetest.NewSpanRecorder()
+	tracers := sdktrace.NewTracerProvider(sdktrace.WithSampler(sampler), sdktrace.WithSpanProcessor(spans))
+	f, connect := fleet{spans: spans, tracer: tracers.Tracer("test")}, start(t, tracers)
+	for _, label := range []string{"replica-a", "replica-b", "replica-c"} {
+		g, err := guard.New(connect(), guard.Label(label), guard.Observe(otelx.New(otelx.TracerProvider(tracers))))
+		require.NoError(t, err)
+		t.Cleanup(func() { assert.NoError(t, g.Close(context.Background())) })
+		f.replicas = append(f.replicas, replica{g, label})
+	}
+	return f
+}
