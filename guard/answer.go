@@ -85,13 +85,13 @@ func (q *queue) interpret(ctx context.Context, got grant, err error) error {
 func (q *queue) recordAnswer(err error) {
 	in, now := q.inquiry, time.Now()
 	q.requests.answered = q.requests.sent
-	in.answeredAt, in.took, in.queued = now, now.Sub(in.sentAt), in.request.Queue
+	in.answeredAt, in.took = now, now.Sub(in.sentAt)
 	held, refused := errors.AsType[*HeldError](err)
 	switch {
 	case refused:
 		in.answer, in.silent = err, time.Time{}
 		q.recordRemoteHolder()
-		if held.Wake == nil && in.queued {
+		if held.Wake == nil && in.request.Queue {
 			q.setObstacle(heldPolling)
 		} else {
 			q.setObstacle(heldNotifying)

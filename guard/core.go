@@ -44,6 +44,8 @@ type core struct {
 	left     []string      // names that could not be given back
 	stuck    []undo        // leases that the store will never take back
 	sweep
+
+	scheduled int // This many waiting calls of all queues have a schedule of their own.
 }
 
 func (g *core) leaveLocked() {

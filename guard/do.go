@@ -28,7 +28,7 @@ import (
 //   - [ErrHeld] when another holds it and the wait is over; when ctx ended it
 //     matches ctx's cause as well,
 //   - [ErrUnavailable] when the store did not answer in time: within 30 s without
-//     [Wait] or a deadline,
+//     [Wait], [WaitBy] or a deadline,
 //   - [ErrNested] when ctx already holds the name, [ErrClosed] after Close or Shutdown,
 //     [ErrInvalid] for a bad name, [ErrUnsupported] for an unfit server,
 //   - ctx's cause, when ctx ended.

@@ -79,6 +79,7 @@ func (q *queue) add(c *call, before requestCount, inFront bool) {
 	}
 	if w.schedules != nil {
 		q.scheduled++
+		q.core.scheduled++
 	}
 	if c.reportsWaits() {
 		q.startTimeline()
@@ -99,6 +100,7 @@ func (q *queue) dismiss(c *call, err error) {
 	w.position, w.err = nil, err
 	if w.schedules != nil {
 		q.scheduled--
+		q.core.scheduled--
 	}
 	if c.reportsWaits() {
 		c.seen.blocker = q.timeline.blockers(c.began)
@@ -121,13 +123,16 @@ func (q *queue) dismissAll(answer error, isOver func(*call) bool) {
 // before the next, so that a call that comes now does not wait for either.
 func (q *queue) withdraw(c *call, err error) {
 	q.dismiss(c, err)
-	if q.holder != nil || q.waiting.Len() > 0 || q.inquiry.opener != nil {
-		return
+	switch {
+	case q.holder != nil || q.inquiry.opener != nil: // The queue's goroutine is not running.
+	case q.waiting.Len() == 0:
+		if q.inquiry.cancel != nil {
+			q.inquiry.cancel()
+		}
+		q.book(time.Now())
+	case q.needsPosition():
+		q.bookNow()
 	}
-	if q.inquiry.cancel != nil {
-		q.inquiry.cancel()
-	}
-	q.book(time.Now())
 }
 
 // exceeds reports whether MaxWaiters forbids c to wait for a holder behind so many others.

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"math"
 	"time"
 
 	"github.com/holdfast-go/holdfast/retry"
@@ -19,6 +20,14 @@ const shareFor = 250 * time.Millisecond
 // milliseconds has ended a lease when it is asked again.
 const pauseMargin = time.Millisecond
 
+// Ten thousand calls that each woke up every 10 ms would keep Guard.mu from everybody else. So for each call
+// with a schedule beyond crowdFrom, all sleep for at least sleepPerWaiter more. That allows a large crowd about
+// 10,000 wake-ups a second.
+const (
+	crowdFrom      = 128
+	sleepPerWaiter = 100 * time.Microsecond
+)
+
 // schedules is the state of a waiting call that has the option Backoff or WaitBy.
 type schedules struct {
 	backoff, waitBy retry.Policy // Only waitBy may be nil.
@@ -32,6 +41,7 @@ type schedules struct {
 type schedule struct {
 	policy  retry.Policy
 	pauses  retry.Backoff // It starts when the first attempt has failed.
+	stopped bool          // pauses has returned retry.Stop. Only the caller's goroutine uses these two.
 	step    step
 	attempt time.Time // The present attempt began then, or the next one will.
 	request int       // Requests from this number on answer the present attempt.
@@ -152,10 +162,37 @@ func (c *call) attemptEnd(s *schedule) time.Time {
 	return s.attempt.Add(in.took)
 }
 
-// beginPause asks the policy what follows a failed attempt. One that panics allows no further attempt.
+// beginPause asks the policy what follows a failed attempt. In a crowd it sleeps through several attempts at
+// once, unless the queue polls at c's pace.
 func (c *call) beginPause(s *schedule) {
-	pause := retry.Stop
+	q := c.queue
+	atLeast, perAttempt := time.Duration(c.guard.scheduled-crowdFrom)*sleepPerWaiter, time.Duration(0)
+	if q.polls() {
+		perAttempt = q.inquiry.took
+		if c == q.first() {
+			atLeast = 0
+		}
+	}
+	var sleep time.Duration
 	c.guard.unlocked(func() {
+		sleep = s.nextPause()
+		for !s.stopped && sleep < atLeast {
+			if pause := s.nextPause(); !s.stopped {
+				sleep += perAttempt + pause
+			}
+		}
+	})
+	if sleep == retry.Stop {
+		s.step = stepLast
+		return
+	}
+	s.step, s.attempt = stepPause, time.Now().Add(sleep)
+}
+
+// nextPause returns the policy's next pause, or retry.Stop. A policy that panics allows no further attempt.
+func (s *schedule) nextPause() time.Duration {
+	pause := retry.Stop
+	if !s.stopped {
 		contain("a retry policy", func() {
 			if s.pauses == nil {
 				s.pauses = s.policy()
@@ -164,12 +201,12 @@ func (c *call) beginPause(s *schedule) {
 				pause = s.pauses.NextBackOff()
 			}
 		})
-	})
-	if pause < 0 {
-		s.step = stepLast
-		return
 	}
-	s.step, s.attempt = stepPause, time.Now().Add(pause).Add(pauseMargin)
+	s.stopped = pause < 0
+	if s.stopped {
+		return retry.Stop
+	}
+	return min(pause, math.MaxInt64/2) + pauseMargin
 }
 
 // settleLastAttempt ends c's wait if its last attempt is known to have failed. Otherwise the next answer decides.

@@ -280,6 +280,57 @@ func TestAHandOffWakesOnlyTheNextCall(t *testing.T) {
 	})
 }
 
+func TestACrowdWithShortPausesWakesUpRarelyAndEndsInTime(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const waiters, pause, limit = 3000, 9 * time.Millisecond, 3 * time.Second
+		g := newGuard(t, memstore.New())
+		lock, err := guard.Acquire(t.Context(), g.Name("a"))
+		require.NoError(t, err)
+		var looks atomic.Int64
+		wait := func(policy retry.Policy) time.Duration {
+			began := time.Now()
+			assert.ErrorIs(t, guard.Do(polledContext{t.Context(), &looks}, g.With(guard.WaitBy(policy)).Name("a"), nothing), guard.ErrHeld)
+			return time.Since(began)
+		}
+		var all sync.WaitGroup
+		for range waiters / 2 {
+			all.Go(func() { assert.Equal(t, limit, wait(retry.Constant(pause).Attempts(301))) })
+			all.Go(func() {
+				took := wait(retry.Constant(pause).Elapsed(limit))
+				assert.GreaterOrEqual(t, took, limit)
+				assert.LessOrEqual(t, took, limit+waiters*100*time.Microsecond)
+			})
+		}
+		all.Wait()
+		assert.Less(t, looks.Load(), int64(20*waiters), "each call has 300 pauses")
+		require.NoError(t, lock.Release())
+	})
+}
+
+func TestWaitByReplacesTheThirtySecondsForAnOutage(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store, slow := newFaults(), retry.Constant(time.Minute).Attempts(2)
+		store.mode.Store(refuses)
+		g := newGuard(t, store, guard.WaitBy(slow))
+		(<-startCall(t, g.Name("a"))).is(t, guard.ErrUnavailable, time.Minute+time.Millisecond)
+		(<-startCall(t, g.With(guard.Backoff(slow)).Name("a"))).is(t, guard.ErrUnavailable, 30*time.Second)
+		store.mode.Store(passes)
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
+func TestAReaderEntersWhenTheWriterInFrontGivesUp(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		n := newGuard(t, memstore.New()).Name("a")
+		lock, err := guard.Acquire(t.Context(), n.With(guard.Shared()))
+		require.NoError(t, err)
+		writer, reader := startCall(t, n.Wait(time.Second)), startCall(t, n.With(guard.Shared()))
+		(<-writer).is(t, guard.ErrHeld, time.Second)
+		(<-reader).is(t, nil, time.Second)
+		require.NoError(t, lock.Release())
+	})
+}
+
 func lasting(d time.Duration) func(context.Context) error {
 	return func(context.Context) error {
 		time.Sleep(d)

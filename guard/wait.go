@@ -111,7 +111,7 @@ func (c *call) await() error {
 	return w.err
 }
 
-// waitLimit returns when c gives up whatever its schedule says, or zero if only its context ends the wait.
+// waitLimit returns when c gives up whatever its schedule says, or zero if it has no such limit.
 func (c *call) waitLimit() time.Time {
 	if c.wait >= 0 {
 		return c.began.Add(c.patience())
@@ -119,7 +119,9 @@ func (c *call) waitLimit() time.Time {
 	if c.queue.obstacle != storeDown {
 		return time.Time{}
 	}
-	if _, hasDeadline := c.ctx.Deadline(); hasDeadline {
+	_, hasDeadline := c.ctx.Deadline()
+	followsWaitBy := c.waiter.schedules != nil && c.guard.policy.backoff == nil
+	if hasDeadline || followsWaitBy {
 		return time.Time{}
 	}
 	return latest(c.began, c.queue.inquiry.silent).Add(downFor)
