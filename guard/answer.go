@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -131,11 +130,11 @@ func (q *queue) setObstacle(o obstacle) {
 	}
 }
 
-// hearHolder takes a state from [HeldError.Holders], unless it is no newer than the last refusal.
+// hearHolder takes a state from [HeldError.Holders], unless the store's clock shows that the last refusal is newer.
 func (q *queue) hearHolder(holder State) {
 	in := q.inquiry
 	last, refused := errors.AsType[*HeldError](in.answer)
-	if !refused || holder.Token <= cmp.Or(last.Token, last.Mark) {
+	if !refused || holder.Time.Before(last.Time) {
 		return
 	}
 	in.answer, in.answeredAt = &HeldError{State: holder, Wake: last.Wake, Holders: last.Holders}, time.Now()

@@ -190,39 +190,3 @@ func addBlocker(found []Blocker, b Blocker, overlap time.Duration) []Blocker {
 	b.For = overlap
 	return append(found, b)
 }
-
-// countBlocked counts an arriving call against the holder in this process.
-func (q *queue) countBlocked(arriving *call) {
-	h := q.holder
-	if h == nil || h.seen == nil || h.done {
-		return
-	}
-	if !arriving.guard.policy.standby {
-		h.seen.blocked++
-	}
-}
-
-// noteWaiters remembers whether c's lease shows waiters at the store, before a renewal replaces it.
-func (c *call) noteWaiters() {
-	if c.seen != nil && c.lease.Waiters {
-		c.seen.wanted = true
-	}
-}
-
-// finishBlocking completes the count of the calls that c has kept out, at the end of its work.
-func (c *call) finishBlocking() {
-	if c.seen == nil {
-		return
-	}
-	c.noteWaiters()
-	if q := c.queue; q != nil && q.kept != nil && q.kept.wanted {
-		c.seen.wanted = true
-	}
-	if c.lease.Places == 0 {
-		return
-	}
-	// No queue tracks the holders of permits, and the one that c came through may be gone.
-	if q := c.guard.queues[c.name]; q != nil && q.inquiry != nil && errors.Is(q.inquiry.answer, ErrHeld) {
-		c.seen.blocked, c.seen.wanted = int32(q.waiting.Len()), false // The store's waiter may be this queue.
-	}
-}

@@ -96,16 +96,18 @@ func TestAWaitBlamesItsLongestHoldersWithTheirExactTimes(t *testing.T) {
 }
 
 func TestACallThatGaveUpIsNotBlamedForTheLeaseOfTheNext(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		store := memstore.New()
-		middle := newGuard(t, store)
-		observedCall(t, newGuard(t, store), "first", time.Second)
-		impatient := observedCall(t, middle.With(guard.Wait(time.Millisecond)), "impatient", 0)
-		observedCall(t, middle, "slow", 3*time.Second)
-		last := observedCall(t, newGuard(t, store), "last", 0)
-		assert.Equal(t, []blame{{"first", time.Millisecond}}, blamesOf(<-impatient))
-		assert.Equal(t, []blame{{"slow", 3 * time.Second}, {"first", time.Second}}, blamesOf(<-last))
-	})
+	for _, kind := range []guard.Option{guard.Fair(), guard.Shared()} {
+		bubble(t, func(t *testing.T) {
+			store := memstore.New()
+			middle := newGuard(t, store, kind)
+			observedCall(t, newGuard(t, store), "first", time.Second)
+			impatient := observedCall(t, middle.With(guard.Wait(time.Millisecond)), "impatient", 0)
+			observedCall(t, middle, "slow", 3*time.Second)
+			last := observedCall(t, newGuard(t, store), "last", 0)
+			assert.Equal(t, []blame{{"first", time.Millisecond}}, blamesOf(<-impatient))
+			assert.Equal(t, []blame{{"slow", 3 * time.Second}, {"first", time.Second}}, blamesOf(<-last))
+		})
+	}
 }
 
 func TestAnOutageIsNotBlamedOnTheHolderBeforeIt(t *testing.T) {
@@ -131,6 +133,7 @@ func TestAHolderCountsTheCallsThatItBlocked(t *testing.T) {
 		"refused calls":            {guard.Fair(), guard.NoWait(), false, 2},
 		"standbys":                 {guard.Fair(), guard.Standby(), false, 0},
 		"waiters for a permit":     {guard.AtMost(1), guard.AtMost(1), false, 2},
+		"callers refused a permit": {guard.AtMost(1), guard.Wait(time.Second), false, 2},
 		"other readers":            {guard.Shared(), guard.Shared(), false, 0},
 		"another process":          {guard.Fair(), guard.Fair(), true, 1},
 		"another one that gave up": {guard.Fair(), guard.Wait(15 * time.Second), true, 1},

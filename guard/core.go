@@ -45,6 +45,7 @@ type core struct {
 	stuck    []undo        // leases that the store will never take back
 	sweep
 
+	shared    map[string]sharedName
 	scheduled int // This many waiting calls of all queues have a schedule of their own.
 }
 
@@ -79,6 +80,7 @@ func (g *core) backgroundLocked(f func()) {
 func (g *core) addWorking(c *call) {
 	g.working = append(g.working, c)
 	c.slot = int32(len(g.working))
+	g.addSharer(c)
 }
 
 func (g *core) removeWorking(c *call) {
@@ -86,5 +88,6 @@ func (g *core) removeWorking(c *call) {
 		moved := g.working[last]
 		g.working[c.slot-1], moved.slot = moved, c.slot
 		g.working[last], g.working, c.slot = nil, g.working[:last], 0
+		g.removeSharer(c)
 	}
 }

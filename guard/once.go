@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // OncePer runs fn unless it has run in this period already, in any process. It is for work with a
@@ -97,7 +98,7 @@ func (o *once) do(ctx context.Context, fn func(context.Context) error) (bool, er
 			}
 			o.givenUp = c.token()
 		case isHeld:
-			if skip, err := o.refused(ctx, held.State); skip || err != nil {
+			if skip, err := o.refused(untraced.Context(ctx), held.State); skip || err != nil {
 				return false, err
 			}
 			if held.RetryIn > 0 {

@@ -12,7 +12,7 @@ import (
 // events that etcd sends for one release.
 const maxFollowed = 16
 
-// succession follows the exclusive owners in front of a waiter by the deletions of their keys. The waiter
+// succession follows the owners in front of a waiter by the deletions of their keys. The waiter
 // asks again only when the last of them has left, and would otherwise blame its whole wait on the first.
 type succession struct {
 	view    view
@@ -20,17 +20,17 @@ type succession struct {
 	holders storekit.Holders
 }
 
-// succession returns nil if p has only one owner in front of it, too many, or a shared one.
-func (v view) succession(p *place) *succession {
-	ahead := v.line[:max(0, v.index(p))]
-	isShared := func(e entry) bool { return e.Places > 0 }
-	if len(ahead) < 2 || len(ahead) > maxFollowed || slices.ContainsFunc(ahead, isShared) {
+// succession follows the queue up to the key of a waiter's obstacle. It returns nil if that is the first
+// key, is too far back, or is none of the queue.
+func (v view) succession(obstacle string) *succession {
+	ahead := v.line[:1+slices.IndexFunc(v.line, func(e entry) bool { return e.key == obstacle })]
+	if len(ahead) < 2 || len(ahead) > maxFollowed {
 		return nil
 	}
 	return &succession{view: v, ahead: slices.Clone(ahead), holders: storekit.NewHolders()}
 }
 
-// advance reports whether the owner directly in front has left. Otherwise it passes a new holder on.
+// advance reports whether the obstacle has left. Otherwise it passes a new holder on.
 func (s *succession) advance(deletions []*clientv3.Event) bool {
 	first, last := s.ahead[0].key, s.ahead[len(s.ahead)-1].key
 	for _, deletion := range deletions {
@@ -42,7 +42,10 @@ func (s *succession) advance(deletions []*clientv3.Event) bool {
 	}
 	if s.ahead[0].key != first {
 		holder := s.view.state(s.ahead[0])
-		holder.Age = 1 // The entry has the time at which it joined the queue.
+		holder.Age = 1         // The entry has the time at which it joined the queue.
+		if holder.Places > 0 { // Shared holders have no fencing token.
+			holder.Token = 0
+		}
 		s.holders.Report(holder)
 	}
 	return false

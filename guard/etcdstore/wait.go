@@ -39,7 +39,7 @@ func (s *Store) wait(owner string, p *place, now view) (<-chan struct{}, <-chan 
 	key, opts := now.obstacle(p)
 	isChange := anyResponse
 	var holders <-chan guard.State
-	if ahead := now.succession(p); ahead != nil {
+	if ahead := now.succession(key); ahead != nil {
 		key, opts = under(now.name), []clientv3.OpOption{clientv3.WithPrefix(), clientv3.WithFilterPut()}
 		isChange, holders = ahead.advance, ahead.holders
 	}

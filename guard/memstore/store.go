@@ -33,7 +33,7 @@ func (s *Store) Acquire(ctx context.Context, r guard.Request) (l guard.Lease, er
 		} else if l.Keep {
 			l.Wanted = e.channel(r.Owner)
 		}
-		if err == nil && r.Places == 0 {
+		if err == nil {
 			e.reportHolder(now)
 		}
 		return err
@@ -52,7 +52,10 @@ func (s *Store) Renew(ctx context.Context, old guard.Lease) (l guard.Lease, err 
 
 // Release implements [guard.Store].
 func (s *Store) Release(ctx context.Context, l guard.Lease) error {
-	return s.step(ctx, l.Name, func(e *entry, now time.Time) error { return e.Release(l, now) })
+	return s.step(ctx, l.Name, func(e *entry, now time.Time) error {
+		defer e.reportHolder(now)
+		return e.Release(l, now)
+	})
 }
 
 // Inspect implements [guard.Inspector].

@@ -20,15 +20,16 @@ type holderRow struct {
 	Trace   string      `json:"trace"`
 	Token   fence.Token `json:"token"`
 	Expires int64       `json:"expires"`
+	Shared  bool        `json:"shared"`
 	At      int64       `json:"at"`
 }
 
-// newHolders returns an SQL expression for a JSON array of the exclusive holders of the names in $1. It has
+// newHolders returns an SQL expression for a JSON array of the holders of the names in $1. It has
 // those of the last five seconds, which outlast a poll that fails. It works with the schema of every release.
 func (s *Store) newHolders() string {
-	return `coalesce((SELECT json_agg(h)::text FROM (SELECT name, label, trace, token, expires, at FROM ` +
+	return `coalesce((SELECT json_agg(h)::text FROM (SELECT name, label, trace, token, expires, at, left(owner, 7) = 'shared:' AS shared FROM ` +
 		s.qualified("holdfast") + `, ` + s.qualified("holdfast_now") + `() at WHERE name = ANY (string_to_array($1::text, E'\n'))` +
-		` AND owner NOT IN ('', 'rest') AND left(owner, 7) <> 'shared:' AND expires > at AND token > at - 5000000) h), '')`
+		` AND owner NOT IN ('', 'rest') AND expires > at AND token > at - 5000000) h), '')`
 }
 
 // report passes the result of [Store.newHolders] on to the waiters.
@@ -39,10 +40,14 @@ func (ws *waiters) report(result string) {
 	}
 	byName := make(map[string]guard.State, len(rows))
 	for _, h := range rows {
-		byName[h.Name] = guard.State{
+		holder := guard.State{
 			Name: h.Name, Holder: h.Label, Trace: h.Trace, Token: h.Token, Age: age(h.Token, h.At),
 			RetryIn: time.Duration(h.Expires-h.At) * time.Microsecond, Clock: guard.Clock{Time: time.UnixMicro(h.At), Mark: h.Token},
 		}
+		if h.Shared { // Shared holders have no fencing token.
+			holder.Token = 0
+		}
+		byName[h.Name] = holder
 	}
 	ws.mu.Lock()
 	defer ws.mu.Unlock()

@@ -19,6 +19,7 @@ func (s *Store) Acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 	if err := s.check(ctx, &r); err != nil {
 		return guard.Lease{}, err
 	}
+	s.pinTrace(&r)
 	if r.Keep && r.Places == 0 && !s.late.Has(r.Owner) { // else the lease may be there already, without the channel
 		if sub := s.wakes.subscribe(r.Name); sub != nil && s.wakes.hears(sub) {
 			return s.acquireToKeep(ctx, r, sub)
@@ -60,7 +61,7 @@ func (s *Store) take(ctx context.Context, r guard.Request, grace int64) (guard.L
 	w := s.wakes.find(r.Owner)
 	if w == nil && r.Places == 0 && !s.late.Has(r.Owner) && !s.hot.Has(r.Name) {
 		res, err := s.call(ctx, &s.access.acquire, r.Name, s.acquireRequest(r, grace))
-		s.remember(r.Owner, res)
+		s.remember(&r, res)
 		if err != nil && (r.Queue || !isOutOfMemory(err)) { // else the name may be held, which takes none to find out
 			s.undoUnconfirmed(ctx, r, res, err)
 			return guard.Lease{}, err
@@ -73,10 +74,21 @@ func (s *Store) take(ctx context.Context, r guard.Request, grace int64) (guard.L
 	return s.enter(ctx, r, w, grace)
 }
 
-// remember notes that a request of owner's may still be on its way.
-func (s *Store) remember(owner string, res result) {
+// remember notes that r may still be on its way.
+func (s *Store) remember(r *guard.Request, res result) {
 	if res.unknown {
-		s.late.Put(owner, struct{}{}, time.Hour)
+		s.late.Put(r.Owner, r.Trace, time.Hour)
+	}
+}
+
+// pinTrace gives a request for a permit the trace of an earlier one that may have been granted. The trace
+// is part of a permit's identity, so another one would leave that permit behind.
+func (s *Store) pinTrace(r *guard.Request) {
+	if r.Places == 0 {
+		return
+	}
+	if trace, late := s.late.Get(r.Owner); late {
+		r.Trace = trace
 	}
 }
 
@@ -108,7 +120,7 @@ func (s *Store) enter(ctx context.Context, r guard.Request, w *waiter, grace int
 		}
 	}
 	res, err := s.call(ctx, s.access.entering(r), r.Name, s.enterRequest(r, channel, w, grace))
-	s.remember(r.Owner, res)
+	s.remember(&r, res)
 	if err != nil {
 		s.undoUnconfirmed(ctx, r, res, err)
 		if !res.unknown {
@@ -214,6 +226,7 @@ func (s *Store) release(ctx context.Context, l guard.Lease) error {
 	if l.Keep {
 		s.wakes.drop(ring + l.Owner)
 	}
+	s.pinTrace(&l.Request)
 	late, resent := l.Token == 0 || s.late.Has(l.Owner), false
 	if !late && l.Rest == 0 && l.Places == 0 && !l.Waiters && !s.hot.Has(l.Name) {
 		res, err := s.releasePlain(ctx, &l)

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/record"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
@@ -44,7 +43,6 @@ type watch struct {
 type waiter struct {
 	wake     chan struct{}
 	holders  storekit.Holders
-	holder   fence.Token // It is that of the last holder that the waiter has heard of.
 	asked    time.Time
 	due      time.Time // when it asks again by itself
 	coolDown bool
@@ -69,7 +67,7 @@ func (s *Store) follow(q guard.Request, res result, reports int64) (wake <-chan 
 		ws.names[q.Name] = w
 		go s.observe(ctx, q.Name, w)
 	}
-	one := &waiter{make(chan struct{}, 1), storekit.NewHolders(), res.held.Token, now, now.Add(res.held.RetryIn), res.held.Rests}
+	one := &waiter{make(chan struct{}, 1), storekit.NewHolders(), now, now.Add(res.held.RetryIn), res.held.Rests}
 	w.owners[q.Owner] = one
 	if left := res.held.RetryIn; left > 0 && left <= s.margin { // The waiter will not see this time; see hideMargin.
 		time.AfterFunc(left, one.notify)
@@ -143,7 +141,9 @@ func (s *Store) report(name string, w *watch, row Row, sent time.Time) {
 			w.changed, w.pace = now, now.Sub(w.changed)/time.Duration(max(w.ahead-ahead, 1))
 		}
 		w.seen, w.seenAt, w.report, w.ahead = row.Blocker(row.Now), now, ws.reports.Add(1), ahead
-		s.reportHolder(w)
+		if len(row.Holders) > 0 {
+			s.reportHolder(w, sent)
+		}
 	}
 	for owner, one := range w.owners {
 		switch {
@@ -160,16 +160,12 @@ func (s *Store) report(name string, w *watch, row Row, sent time.Time) {
 	ws.closeIfUnusedLocked(name, w)
 }
 
-// reportHolder shows the waiters who has the name now, if that is an exclusive holder.
-func (s *Store) reportHolder(w *watch) {
+// reportHolder shows the waiters who has the name, unless their refusal may be newer than the read at sent.
+func (s *Store) reportHolder(w *watch, sent time.Time) {
 	holder := w.seen
-	if holder.Token == 0 || holder.Rests {
-		return
-	}
 	s.hideMargin(&holder)
 	for _, one := range w.owners {
-		if one.holder != holder.Token {
-			one.holder = holder.Token
+		if !sent.Before(one.asked) {
 			one.holders.Report(holder)
 		}
 	}

@@ -183,3 +183,31 @@ func TestALongWaitLeadsToTheHolderThatCausedIt(t *testing.T) {
 		})
 	}
 }
+
+func TestAWriterBlamesTheReaderThatCameBetween(t *testing.T) {
+	for name, server := range map[string]server{"Redis": redisServer, "PostgreSQL": postgresServer, "MariaDB": mariaDBServer, "etcd": etcdServer} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFleet(t, server, sdktrace.ParentBased(sdktrace.AlwaysSample()))
+			a, b, c := f.replicas[0], f.replicas[1], f.replicas[2]
+			inspector, _ := guard.As[guard.Inspector](a.store)
+			awaitQueue := func(length int) {
+				assert.Eventually(t, func() bool {
+					_, queue, _ := inspector.Inspect(t.Context(), "catalog")
+					return len(queue) == length
+				}, time.Minute, 10*time.Millisecond)
+			}
+			first, err := guard.Acquire(t.Context(), a.Name("catalog"))
+			require.NoError(t, err)
+			var reader, writer *request
+			var all sync.WaitGroup
+			all.Go(func() { reader = f.serve(t, b, b.With(guard.Shared()).Name("catalog"), 3*time.Second) })
+			awaitQueue(1)
+			all.Go(func() { writer = f.serve(t, c, c.Name("catalog"), 0) })
+			awaitQueue(2)
+			assert.NoError(t, first.Release())
+			all.Wait()
+			assert.Equal(t, 1, f.viewer().hops(writer, reader))
+		})
+	}
+}

@@ -105,6 +105,7 @@ type fleet struct {
 type replica struct {
 	*guard.Guard
 	label string
+	store guard.Store
 }
 
 func newFleet(t *testing.T, start server, sampler sdktrace.Sampler) fleet {
@@ -113,10 +114,11 @@ func newFleet(t *testing.T, start server, sampler sdktrace.Sampler) fleet {
 	tracers := sdktrace.NewTracerProvider(sdktrace.WithSampler(sampler), sdktrace.WithSpanProcessor(spans))
 	f, connect := fleet{spans: spans, tracer: tracers.Tracer("test")}, start(t, tracers)
 	for _, label := range []string{"replica-a", "replica-b", "replica-c"} {
-		g, err := guard.New(connect(), guard.Label(label), guard.Observe(otelx.New(otelx.TracerProvider(tracers))))
+		store := connect()
+		g, err := guard.New(store, guard.Label(label), guard.Observe(otelx.New(otelx.TracerProvider(tracers))))
 		require.NoError(t, err)
 		t.Cleanup(func() { assert.NoError(t, g.Close(context.Background())) })
-		f.replicas = append(f.replicas, replica{g, label})
+		f.replicas = append(f.replicas, replica{g, label, store})
 	}
 	return f
 }
