@@ -182,3 +182,72 @@ func TestTheTimelineOfAnEndlessWaitStaysShort(t *testing.T) {
 		require.NoError(t, g.Close(t.Context()))
 	})
 }
+
+// answering returns a store that gives the refusals in turn, and then grants the name.
+func answering(refusals ...*guard.HeldError) *faults {
+	store := newFaults()
+	store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+		if n := int(store.acquires.Load()); n <= len(refusals) {
+			return guard.Lease{}, refusals[n-1]
+		}
+		return store.Store.Acquire(ctx, r)
+	}
+	return store
+}
+
+// refusalFor makes the waiter ask again after d.
+func refusalFor(d time.Duration, holder guard.State) *guard.HeldError {
+	holder.RetryIn = d - time.Millisecond
+	return &guard.HeldError{State: holder, Wake: make(chan struct{})}
+}
+
+func TestAHolderThatIsSeenLateIsBlamedFromItsGrant(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := answering(refusalFor(3*time.Second, guard.State{Trace: "first"}), refusalFor(time.Second, guard.State{Trace: "second", Age: 2 * time.Second}))
+		assert.Equal(t, []blame{{"second", 3 * time.Second}, {"first", time.Second}}, blamesOf(<-observedCall(t, newGuard(t, store), "waiter", 0)))
+	})
+}
+
+func TestAHolderFromBeforeTheRefusalIsNotBlamed(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		held, reports := refusalFor(time.Second, guard.State{Trace: "present", Clock: guard.Clock{Time: time.Now()}}), make(chan guard.State, 1)
+		reports <- guard.State{Trace: "former", Clock: guard.Clock{Time: time.Now().Add(-time.Millisecond)}}
+		close(reports)
+		held.Holders = reports
+		assert.Equal(t, []blame{{"present", time.Second}}, blamesOf(<-observedCall(t, newGuard(t, answering(held)), "waiter", 0)))
+	})
+}
+
+// If others wait at the store, the next call asks while the release is still on its way.
+func TestARequestThatOvertakesAReleaseDoesNotBlameItsHolder(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		store.release = func(ctx context.Context, l guard.Lease) error {
+			time.Sleep(100 * time.Millisecond)
+			return store.Store.Release(ctx, l)
+		}
+		g := newGuard(t, store)
+		observedCall(t, g, "first", 15*time.Second)
+		observedCall(t, newGuard(t, store.Store), "elsewhere", time.Second)
+		assert.Equal(t, []blame{{"first", 15 * time.Second}, {"elsewhere", time.Second}}, blamesOf(<-observedCall(t, g, "waiter", 0)))
+	})
+}
+
+func TestARequestThatMayHaveBeenGrantedKeepsItsTrace(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+			assert.Equal(t, "first", r.Trace)
+			lease, err := store.Store.Acquire(ctx, r)
+			if store.acquires.Load() == 2 { // The next call comes before this grant is reported as cancelled.
+				time.Sleep(time.Minute)
+				return guard.Lease{}, ctx.Err()
+			}
+			return lease, err
+		}
+		rival(t, store.Store, "a", time.Second)
+		g := newGuard(t, store, guard.Shared())
+		<-observedCall(t, g.With(guard.Wait(2*time.Second)), "first", 0)
+		assert.NoError(t, (<-observedCall(t, g, "second", 0)).Err)
+	})
+}

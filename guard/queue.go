@@ -24,6 +24,7 @@ type queue struct {
 	waiting   list.List // Its values are *call.
 	listeners list.List // These waiting calls need the next answer.
 	scheduled int       // This many waiting calls have a schedule of their own.
+	pollUntil time.Time // Until then one of them sleeps through attempts, so the queue books their requests.
 	limited   bool      // A call may have joined beyond its MaxWaiters, see trim.
 
 	obstacle obstacle

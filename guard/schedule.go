@@ -174,11 +174,12 @@ func (c *call) beginPause(s *schedule) {
 		}
 	}
 	var sleep time.Duration
+	skips := false
 	c.guard.unlocked(func() {
 		sleep = s.nextPause()
 		for !s.stopped && sleep < atLeast {
 			if pause := s.nextPause(); !s.stopped {
-				sleep += perAttempt + pause
+				sleep, skips = sleep+perAttempt+pause, true
 			}
 		}
 	})
@@ -187,6 +188,12 @@ func (c *call) beginPause(s *schedule) {
 		return
 	}
 	s.step, s.attempt = stepPause, time.Now().Add(sleep)
+	if skips && c.isWaiting() {
+		q.pollUntil = latest(q.pollUntil, s.attempt)
+		if q.polls() {
+			q.bookShared(c)
+		}
+	}
 }
 
 // nextPause returns the policy's next pause, or retry.Stop. A policy that panics allows no further attempt.
@@ -248,7 +255,7 @@ func (q *queue) bookShared(c *call) {
 	q.book(q.inquiry.sentAt.Add(shareFor))
 	deadline, _ := c.ctx.Deadline()
 	if limit := earliest(deadline, c.waitLimit()); !limit.IsZero() {
-		q.book(time.Now().Add(time.Until(limit) / 2))
+		q.book(time.Now().Add(time.Until(limit)/2 - q.inquiry.took))
 	}
 }
 

@@ -2,6 +2,7 @@ package guard_test
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -336,4 +337,75 @@ func lasting(d time.Duration) func(context.Context) error {
 		time.Sleep(d)
 		return nil
 	}
+}
+
+// Quick failures say nothing about how long an attempt takes once the store has fallen silent.
+func TestACallKeepsItsAttemptsWhileARefusingStoreFreezes(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		store.mode.Store(refuses)
+		n := newGuard(t, store, guard.Wait(time.Hour)).Name("a")
+		first, second := startCall(t, n), startCall(t, n.With(guard.Backoff(retry.Constant(time.Second).Attempts(6))))
+		store.mode.Store(frozen)
+		time.Sleep(35 * time.Second)
+		store.mode.Store(passes)
+		require.NoError(t, (<-first).err)
+		require.NoError(t, (<-second).err)
+	})
+}
+
+func TestAShortDeadlineShowsAnOutageOnlyWhileThatGoesOn(t *testing.T) {
+	for name, row := range map[string]struct {
+		deadline, failsAfter time.Duration
+		recovered            bool
+	}{
+		"a failure fits into it":    {11 * time.Millisecond, 10 * time.Millisecond, false},
+		"a failure outlasts it":     {50 * time.Millisecond, 400 * time.Millisecond, false},
+		"the store answers in time": {5 * time.Millisecond, 400 * time.Millisecond, true},
+	} {
+		bubble(t, func(t *testing.T) {
+			var down atomic.Bool
+			store := newFaults()
+			store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+				if down.Load() {
+					time.Sleep(row.failsAfter)
+					return guard.Lease{}, broken()
+				}
+				time.Sleep(10 * time.Millisecond)
+				return store.Store.Acquire(ctx, r)
+			}
+			g := newGuard(t, store)
+			require.NoError(t, guard.Do(t.Context(), g.Name("a"), nothing))
+			down.Store(true)
+			startCall(t, g.With(guard.WaitBy(retry.Constant(time.Hour))).Name("a"))
+			time.Sleep(row.failsAfter + time.Millisecond)
+			down.Store(!row.recovered)
+
+			ctx, cancel := context.WithTimeout(t.Context(), row.deadline)
+			defer cancel()
+			err := guard.Do(ctx, g.Name("a"), nothing)
+			assert.Equal(t, !row.recovered, errors.Is(err, guard.ErrUnavailable), "%s: %v", name, err)
+			require.NoError(t, g.Close(t.Context()))
+		})
+	}
+}
+
+func TestACallThatSleepsThroughAttemptsStillSeesARecovery(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		g := newGuard(t, store, guard.Backoff(retry.Constant(10*time.Millisecond)))
+		lock, err := guard.Acquire(t.Context(), g.Name("hot"))
+		require.NoError(t, err)
+		for range 7000 {
+			go func() { _ = guard.Do(t.Context(), g.Name("hot"), nothing) }()
+		}
+		synctest.Wait()
+		store.mode.Store(refuses)
+		startCall(t, g.Name("a").Wait(50*time.Millisecond))
+		second := startCall(t, g.Name("a").Wait(500*time.Millisecond))
+		time.Sleep(100 * time.Millisecond)
+		store.mode.Store(passes)
+		assert.NoError(t, (<-second).err)
+		require.NoError(t, lock.Release())
+	})
 }

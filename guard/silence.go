@@ -67,14 +67,13 @@ func (q *queue) owedSince() time.Time {
 	if h := q.holder; h != nil { // Its release is on the way.
 		return h.began.Add(h.ended)
 	}
-	switch in := q.inquiry; {
-	case q.obstacle == storeDown && in.inFlight: // The store may have recovered since the earlier failures.
-		return in.sentAt
-	case q.obstacle == storeDown, in.silent.IsZero(): // The request is about to be sent.
+	in := q.inquiry
+	isOverdue := in.inFlight && time.Since(in.sentAt) > 3*time.Duration(q.core.steadyLatency.Load())
+	mayHaveRecovered := q.obstacle == storeDown && !isOverdue
+	if in.silent.IsZero() || mayHaveRecovered { // The request is about to be sent, or to be answered.
 		return time.Now()
-	default:
-		return in.silent
 	}
+	return in.silent
 }
 
 // atDeadline adds ctx's error to a failure that ctx's deadline has caused. A client that copies the deadline

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
+//nolint:gochecknoinits // A store may send requests before New is called, and reads this without a lock.
 func init() { untraced.Override = unsampledParent }
 
 // withSpan has a value for the key of the current span, which package trace does not export, and for no other.

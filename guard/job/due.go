@@ -7,7 +7,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/retry"
 )
 
 // maxEarly is how long before a due time RunDue assumes that it was called for it.
@@ -152,7 +151,7 @@ func (r *replica) remaining(rec record, target time.Time) (pause time.Duration, 
 func (r *replica) amend(ctx context.Context) (saved bool) {
 	a, wait := r.unsaved, min(2*time.Second+4*r.trip, patience)
 	// Whatever fails here, the caller reports the error of the first try.
-	_ = guard.Do(ctx, r.name.With(guard.Wait(wait), guard.WaitBy(retry.Default)), func(ctx context.Context) error {
+	_ = guard.Do(ctx, waitingFor(r.name, wait), func(ctx context.Context) error {
 		rec, err := r.load(ctx)
 		saved = err == nil && a.fits(rec) && r.commit(ctx, a.record, r.unconfirmed) == nil
 		return nil

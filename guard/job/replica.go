@@ -204,7 +204,7 @@ func (r *replica) lock(ctx context.Context, seen record) result {
 	}
 	n := r.name.With(guard.Standby()).Wait(0)
 	if r.slow {
-		n = r.name.With(guard.Standby(), guard.Wait(patience))
+		n = waitingFor(r.name, patience).With(guard.Standby())
 	}
 	res, entered := result{record: seen}, false
 	err := guard.Do(ctx, n, func(ctx context.Context) error {
@@ -216,6 +216,11 @@ func (r *replica) lock(ctx context.Context, seen record) result {
 		res.err = err
 	}
 	return res
+}
+
+// waitingFor returns n with a wait of d, which no schedule of the program ends early or sleeps through.
+func waitingFor(n guard.Name, d time.Duration) guard.Name {
+	return n.With(guard.Wait(d), guard.WaitBy(retry.Default), guard.Backoff(retry.Default))
 }
 
 // pollAfter returns the pause after an incomplete look, given the previous pause.
