@@ -1,6 +1,7 @@
 package guard_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"runtime"
@@ -55,6 +56,12 @@ func TestInAnOutageTheWholeLineIsToldInTime(t *testing.T) {
 	}
 }
 
+// goroutinesInBubbles leaves out the goroutines that the timers of earlier tests start in real time.
+func goroutinesInBubbles() int {
+	stacks := make([]byte, 4<<20)
+	return bytes.Count(stacks[:runtime.Stack(stacks, true)], []byte(", synctest bubble "))
+}
+
 // What was never sent needs no clean-up, and what was needs one goroutine for all of
 // it. Each failed call once left one of its own for 30 s, and Close waited for them.
 func TestFailedCallsLeaveAtMostOneGoroutine(t *testing.T) {
@@ -70,12 +77,13 @@ func TestFailedCallsLeaveAtMostOneGoroutine(t *testing.T) {
 				}
 				store.release = func(context.Context, guard.Lease) error { return broken() }
 				g := newGuard(t, store, guard.NoWait())
-				before := runtime.NumGoroutine()
+				before := goroutinesInBubbles()
+				require.Positive(t, before)
 				for range 1000 {
 					require.ErrorIs(t, guard.Do(t.Context(), g.Name("a"), nothing), guard.ErrUnavailable)
 				}
 				synctest.Wait()
-				left := runtime.NumGoroutine() - before
+				left := goroutinesInBubbles() - before
 				start := time.Now()
 				err := g.Close(t.Context())
 				if !sent {

@@ -36,10 +36,12 @@ func (s script) store() guard.Store {
 	store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
 		now := time.Since(s.start)
 		next := slices.IndexFunc(s.outages, func(d downtime) bool { return now < d.until })
-		select {
-		case <-time.After(s.latency):
-		case <-ctx.Done():
-			return guard.Lease{}, ctx.Err()
+		if s.latency > 0 { // Timers that are due at once can crash the race detector in a bubble.
+			select {
+			case <-time.After(s.latency):
+			case <-ctx.Done():
+				return guard.Lease{}, ctx.Err()
+			}
 		}
 		switch {
 		case next >= 0 && now >= s.outages[next].from:
@@ -51,11 +53,19 @@ func (s script) store() guard.Store {
 		}
 		wake := make(chan struct{})
 		if next >= 0 { // A subscription breaks when the outage begins.
-			time.AfterFunc(s.outages[next].from-time.Since(s.start), func() { close(wake) })
+			closeAfter(wake, s.outages[next].from-time.Since(s.start))
 		}
 		return guard.Lease{}, &guard.HeldError{Wake: wake}
 	}
 	return store
+}
+
+func closeAfter(c chan struct{}, d time.Duration) {
+	if d <= 0 {
+		close(c)
+		return
+	}
+	time.AfterFunc(d, func() { close(c) })
 }
 
 // recoversNear reports whether the last request of a call that ends at this time may meet either state.

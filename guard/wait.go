@@ -129,6 +129,9 @@ func (c *call) waitLimit() time.Time {
 
 // sleep returns when the call is notified, when ctx ends, or at until unless that is zero.
 func (w *waiter) sleep(ctx context.Context, until time.Time) {
+	if reached(until) {
+		return
+	}
 	var alarm <-chan time.Time
 	if !until.IsZero() {
 		if w.alarm == nil {
