@@ -43,6 +43,18 @@ func spanOf(traceparent string) trace.SpanContext {
 	if traceparent == "" {
 		return trace.SpanContext{}
 	}
+	// Each hand-off parses two of these, so the form that this package stores avoids the propagator's allocations.
+	ids, isVersion0 := strings.CutPrefix(traceparent, "00-")
+	ids, isSampled := strings.CutSuffix(ids, "-01")
+	if isVersion0 && isSampled {
+		traceHex, spanHex, _ := strings.Cut(ids, "-")
+		traceID, traceErr := trace.TraceIDFromHex(traceHex)
+		spanID, spanErr := trace.SpanIDFromHex(spanHex)
+		if traceErr != nil || spanErr != nil {
+			return trace.SpanContext{}
+		}
+		return trace.NewSpanContext(trace.SpanContextConfig{TraceID: traceID, SpanID: spanID, TraceFlags: trace.FlagsSampled, Remote: true})
+	}
 	stored := carrier(traceparent)
 	return trace.SpanContextFromContext(propagation.TraceContext{}.Extract(context.Background(), &stored))
 }
