@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // This file is the flow control between a Renewer and its store. Leases that are due wait in the
@@ -98,7 +100,7 @@ func (r *Renewer) send(l *Lease, now Moment, mayRepeat bool) {
 		l.requests++
 		l.touched = true
 		if l.stop == nil {
-			l.ctx, l.stop = context.WithCancel(context.WithoutCancel(l.ctx))
+			l.ctx, l.stop = context.WithCancel(untraced.Context(context.WithoutCancel(l.ctx)))
 		}
 		q := &request{lease: l, due: l.term.Asked.Add(l.dueAfter), sent: now.Time}
 		r.window.add(q)

@@ -31,7 +31,7 @@ var table = []row{
 	{"retry", backoff, "one set of schedules, from outside"},
 
 	{"guard", "guard/internal/... internal/advice internal/runs internal/scope fence retry internal/untraced" + backoff + system, "closures know stores through Store alone; no client, no telemetry, no transport"},
-	{"guard/internal/renew", system, "it knows no store and no line"},
+	{"guard/internal/renew", "internal/untraced" + system, "it knows no store and no line"},
 	{"guard/internal/jsonvalue", "", "it converts values and knows no lock"},
 	{"internal/runs", "fence", "a stored format that guard writes and the tools read"},
 	{"internal/scope", "", "it only defines context keys"},
