@@ -64,6 +64,9 @@ func (s *suite) releases() {
 	s.over(other)
 	_ = s.refused(s.request())
 	require.NoError(s, s.Release(s.Context(), l))
+	if s.config.Bubble != nil { // A redlock returns at a majority. Virtual time passes only once its other nodes have released too.
+		time.Sleep(time.Millisecond)
+	}
 	next := s.acquire(s.request())
 	s.over(l)
 	var lost *guard.LostError
