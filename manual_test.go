@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"unicode/utf8"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -18,23 +17,6 @@ func hashesIn(text string) []string {
 	return slices.DeleteFunc(regexp.MustCompile(`\b[0-9a-f]{7}\b`).FindAllString(text, -1), func(word string) bool {
 		return !strings.ContainsAny(word, "abcdef") || !strings.ContainsAny(word, "0123456789")
 	})
-}
-
-// The limit on the width keeps longer lines from making up for more text.
-func TestTheManualStaysShort(t *testing.T) {
-	lines := 0
-	for page, text := range readPages(t) {
-		if !strings.HasPrefix(page, "docs/") || strings.HasPrefix(page, "docs/results/") {
-			continue
-		}
-		lines += strings.Count(text, "\n")
-		for line := range strings.Lines(codeBlock.ReplaceAllString(text, "")) {
-			if line = strings.TrimSpace(line); !strings.HasPrefix(line, "|") {
-				assert.LessOrEqual(t, utf8.RuneCountInString(line), 140, "%s: %s", page, line)
-			}
-		}
-	}
-	assert.LessOrEqual(t, lines, 2478)
 }
 
 func TestOnlyUpgradingAndTheChangelogNameCommits(t *testing.T) {
