@@ -1,0 +1,50 @@
+package tier
+
+import (
+	"flag"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func setShort(t *testing.T, short bool) {
+	t.Helper()
+	before := strconv.FormatBool(testing.Short())
+	require.NoError(t, flag.Set("test.short", strconv.FormatBool(short)))
+	t.Cleanup(func() { assert.NoError(t, flag.Set("test.short", before)) })
+}
+
+// skipRecorder records a skip instead of ending the test.
+type skipRecorder struct {
+	testing.TB
+	skipped bool
+}
+
+func (r *skipRecorder) Skip(...any) { r.skipped = true }
+
+func TestAReleaseLeavesNothingOut(t *testing.T) {
+	setShort(t, false)
+	test := &skipRecorder{TB: t}
+	ReleaseOnly(test, "it is slow")
+	assert.False(t, test.skipped)
+	assert.Equal(t, time.Millisecond, Bound(time.Millisecond))
+	assert.Equal(t, 150, Size(150))
+}
+
+func TestACommitLeavesOutWhatIsSlowOrDependsOnTheMachine(t *testing.T) {
+	setShort(t, true)
+	test := &skipRecorder{TB: t}
+	ReleaseOnly(test, "it is slow")
+	assert.True(t, test.skipped)
+	assert.Equal(t, 10*time.Second, Bound(time.Millisecond))
+	assert.Equal(t, 3*time.Minute, Bound(time.Minute))
+	assert.Equal(t, 1, Size(1), "a test must never shrink to nothing")
+	if raceDetector {
+		assert.Equal(t, 15, Size(150))
+	} else {
+		assert.Equal(t, 150, Size(150))
+	}
+}
