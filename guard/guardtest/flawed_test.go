@@ -28,6 +28,13 @@ func (f flawed) Acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 	switch held, refused := errors.AsType[*guard.HeldError](err); {
 	case f.flaw == "clock":
 		l.Time = time.Now()
+	case f.flaw == "token" && r.TTL < time.Second:
+		l.Token = 1
+	case f.flaw == "no short leases" && r.TTL < time.Second:
+		err = guard.ErrUnavailable
+	case f.flaw == "always too late" && r.TTL <= time.Second:
+		time.Sleep(r.TTL)
+		err = guard.ErrUnavailable
 	case f.flaw == "value" && refused:
 		held.Value = ""
 	case f.flaw == "age" && refused:
@@ -108,6 +115,9 @@ func TestAFlawedStoreIsRefused(t *testing.T) {
 	}
 	for _, tc := range []struct{ flaw, test, want string }{
 		{"clock", "a_free_name", "only a store whose tokens are times sets Clock"},
+		{"token", "tokens_rise", "is not greater than or equal to"},
+		{"no short leases", "tokens_rise", guard.ErrUnavailable.Error()},
+		{"always too late", "tokens_rise", guard.ErrUnavailable.Error()},
 		{"value", "a_refusal", "a refusal carries the value"},
 		{"age", "an_age", "an age counts from the grant"},
 		{"shortens", "a_long_renewal", "--- FAIL"},

@@ -43,6 +43,28 @@ func TestQuorumKeepsTheContract(t *testing.T) {
 	}
 }
 
+// A Redlock grants no lease that has run out during its round. The contract's suite must accept
+// that, because a busy machine can stall for longer than the suite's short leases last.
+func TestQuorumKeepsTheContractIfShortLeasesRunOutInARound(t *testing.T) {
+	const stall = 250 * time.Millisecond
+	guardtest.Run(t, guardtest.Config{NoQueue: true, NoPlaces: true, NoNode: true, Bubble: synctest.Test, New: func(t *testing.T) guard.Store {
+		var nodes []guard.Store
+		for range 3 {
+			node := newFaults()
+			node.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+				if r.TTL < stall {
+					time.Sleep(stall)
+				}
+				return node.Store.Acquire(ctx, r)
+			}
+			nodes = append(nodes, node)
+		}
+		q, err := redlock.New(nodes, redlock.NodeLimit(5*time.Second))
+		require.NoError(t, err)
+		return q
+	}})
+}
+
 func TestQuorumRefusesWhatCannotBeAMajority(t *testing.T) {
 	s := newFaults()
 	for _, nodes := range [][]guard.Store{nil, {s}, {s, s}, {s, s, s, s}, {s, nil, s}} {
