@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // tunnel is a connection through SSH: it knows no deadlines. For that go-redis has
@@ -125,8 +126,23 @@ func TestTryAfterIdleConnectionsWereClosed(t *testing.T) {
 	require.True(t, ran)
 }
 
+// A single renewal has to get past all closed connections, since a lease has time for only a few.
 func TestALeaseOutlivesClosedConnections(t *testing.T) {
 	t.Parallel()
+	rdb, hangUp := overTLS(t, redistest.Start(t), 100)
+	g := newGuard(t, rdb, guard.TTL(time.Hour))
+	lock, err := guard.Acquire(t.Context(), g.Name("x"))
+	require.NoError(t, err)
+	before := lock.Until()
+	hangUp()
+	assert.NoError(t, lock.Extend(t.Context()), "the server was up all the time, and new connections work")
+	assert.Greater(t, lock.Until(), before)
+	assert.NoError(t, lock.Release())
+}
+
+// This test is not parallel, because busy neighbours can delay a TLS handshake beyond the lease.
+func TestClosedConnectionsAreReplacedWithinAShortLease(t *testing.T) {
+	tier.ReleaseOnly(t, "it bounds real time")
 	s := redistest.Start(t)
 	rdb, hangUp := overTLS(t, s, 100)
 	g := newGuard(t, rdb, guard.TTL(2*time.Second))

@@ -2,6 +2,7 @@ package redisstore_test
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 var (
@@ -77,11 +79,14 @@ type flyingRequest struct {
 
 // TestScriptsInARandomGame has found what no list of cases had. Run it for longer
 // after each change of a script: go test -run Game -game.steps 1000000.
+//
+// It is not parallel, because each of its many round trips would wait for the busy goroutines of
+// other tests.
 func TestScriptsInARandomGame(t *testing.T) {
-	t.Parallel()
 	seed := *gameSeed
 	s := redistest.NodesWithClock(t, 1, 0)[0]
-	g := &game{t: t, random: rand.New(rand.NewPCG(seed, 0)), server: s, rdb: s.Client(t), script: map[string]*redis.Script{}, began: time.Now()}
+	rdb := s.Client(t, redistest.Unhurried) // After a timeout, go-redis would run a script twice.
+	g := &game{t: t, random: rand.New(rand.NewPCG(seed, 0)), server: s, rdb: rdb, script: map[string]*redis.Script{}, began: time.Now()}
 	for _, name := range []string{"acquire", "enter", "exit", "renew", "stay"} {
 		g.script[name] = redis.NewScript(source(t, name))
 	}
@@ -90,7 +95,7 @@ func TestScriptsInARandomGame(t *testing.T) {
 			t.Logf("seed %d\n%s", seed, strings.Join(g.log, "\n"))
 		}
 	}()
-	for g.step = 1; g.step <= *gameSteps; g.step++ {
+	for g.step = 1; g.step <= tier.Size(*gameSteps); g.step++ {
 		if g.step%500 == 1 {
 			g.deal()
 		}
@@ -321,7 +326,17 @@ func (g *game) leave(p *player) {
 // look compares what is stored with what the players know.
 func (g *game) look() {
 	ctx, k := context.Background(), g.keys("")
-	for _, owner := range append(g.rdb.ZRange(ctx, k[2], 0, -1).Val(), g.rdb.HKeys(ctx, k[3]).Val()...) {
+	now := time.Now().Add(g.ahead - g.back).UnixMilli()
+	pipe := g.rdb.Pipeline()
+	queue, waiters := pipe.ZRange(ctx, k[2], 0, -1), pipe.HKeys(ctx, k[3])
+	exclusive := pipe.Get(ctx, k[0])
+	shared := pipe.ZRangeArgs(ctx, redis.ZRangeArgs{Key: k[0], Start: now, Stop: "+inf", ByScore: true})
+	kind := pipe.Type(ctx, k[0])
+	_, _ = pipe.Exec(ctx) // One of the two reads of the lease always fails, since the key has only one type.
+	if err := errors.Join(queue.Err(), waiters.Err(), kind.Err()); err != nil {
+		g.wrong("reading the keys: %v", err)
+	}
+	for _, owner := range append(queue.Val(), waiters.Val()...) {
 		if g.gone[owner] {
 			g.wrong("%s has left and stands in line", owner)
 		}
@@ -331,15 +346,13 @@ func (g *game) look() {
 			}
 		}
 	}
-	switch g.rdb.Type(ctx, k[0]).Val() {
+	switch kind.Val() {
 	case "string":
-		if v := g.rdb.Get(ctx, k[0]).Val(); len(v) > 23 && g.gone[v[1:23]] {
+		if v := exclusive.Val(); len(v) > 23 && g.gone[v[1:23]] {
 			g.wrong("%s has left and has the name", v)
 		}
 	case "zset":
-		now := time.Now().Add(g.ahead - g.back).UnixMilli()
-		live := redis.ZRangeArgs{Key: k[0], Start: now, Stop: "+inf", ByScore: true}
-		for _, v := range g.rdb.ZRangeArgs(ctx, live).Val() {
+		for _, v := range shared.Val() {
 			if g.gone[v[:22]] {
 				g.wrong("%s has left and is inside", v)
 			}

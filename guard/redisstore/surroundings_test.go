@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -89,10 +90,10 @@ func TestAClosedClientIsToldAtOnce(t *testing.T) {
 	})
 }
 
-// buggy is a hook that panics a few times.
+// buggy is a hook that panics on demand.
 type buggy struct {
-	panics atomic.Int32
-	dials  atomic.Bool // panic, too
+	key   atomic.Pointer[string] // The next command that mentions this key panics.
+	dials atomic.Bool            // Every dial panics.
 }
 
 func (b *buggy) DialHook(next redis.DialHook) redis.DialHook {
@@ -106,7 +107,8 @@ func (b *buggy) DialHook(next redis.DialHook) redis.DialHook {
 
 func (b *buggy) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
 	return func(ctx context.Context, cmd redis.Cmder) error {
-		if b.panics.Add(-1) >= 0 {
+		if key := b.key.Load(); key != nil && strings.Contains(cmd.String(), *key) {
+			b.key.Store(nil)
 			panic("a bug in a hook")
 		}
 		return next(ctx, cmd)
@@ -118,20 +120,23 @@ func (b *buggy) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.Proces
 }
 
 // Requests go out on goroutines of the store's own too, where a panic ends the process.
+// Each panic is aimed at a new name, because the hook also sees what the store sends in the
+// background, such as the handshake of its subscription.
 func TestAHookThatPanicsCostsOneCall(t *testing.T) {
 	t.Parallel()
-	rdb := redistest.Start(t).Client(t)
+	rdb := redistest.Start(t).Client(t, redistest.Unhurried)
 	hook := &buggy{}
 	rdb.AddHook(hook)
 	g := newGuard(t, rdb)
 	for i := range 20 { // on the caller's goroutine, and on others
-		hook.panics.Store(1)
-		err := guard.Do(t.Context(), g.Name("x"), nothing)
+		name := g.Name(fmt.Sprint("x", i))
+		key := leaseKey(name.String())
+		hook.key.Store(&key)
+		err := guard.Do(t.Context(), name, nothing)
 		require.ErrorIs(t, err, guard.ErrUnavailable)
 		require.ErrorContains(t, err, "a bug in a hook")
-		// The Guard abandons the owner in the background, and that request must not meet the next panic.
-		eventually(t, "a tombstone for each panic", func() bool { return len(rdb.Keys(t.Context(), leaseKey("x")+":x:*").Val()) > i })
-		require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
+		eventually(t, "the Guard abandons the owner", func() bool { return len(rdb.Keys(t.Context(), key+":x:*").Val()) > 0 })
+		require.NoError(t, guard.Do(t.Context(), name, nothing))
 	}
 }
 
