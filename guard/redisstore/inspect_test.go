@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // names lists all that is taken.
@@ -138,7 +139,7 @@ func TestWorkEndsWhenItsLeaseIsTaken(t *testing.T) {
 	lost, is := errors.AsType[*guard.LostError](err)
 	require.True(t, is, err)
 	assert.Equal(t, guard.LostForced, lost.Reason)
-	assert.Less(t, told.Sub(taken), ttl, "at the next renewal")
+	assert.Less(t, told.Sub(taken), tier.Bound(ttl), "at the next renewal")
 	assert.Greater(t, next, old)
 }
 

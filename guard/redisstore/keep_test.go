@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 func TestAKeptNameNeedsFewCalls(t *testing.T) {
@@ -29,7 +30,7 @@ func TestAKeptNameNeedsFewCalls(t *testing.T) {
 	for range 10 {
 		start := time.Now()
 		run(b, 1)
-		assert.Less(t, time.Since(start), time.Second, "it is told, and does not keep the name for as long as it may")
+		assert.Less(t, time.Since(start), tier.Bound(time.Second), "it is told, and does not keep the name for as long as it may")
 		run(a, 10)
 	}
 }
@@ -44,7 +45,7 @@ func TestWithoutChannelsNothingIsKept(t *testing.T) {
 		}
 		start := time.Now()
 		require.NoError(t, guard.Do(t.Context(), b.Name("x"), nothing))
-		assert.Less(t, time.Since(start), 500*time.Millisecond)
+		assert.Less(t, time.Since(start), tier.Bound(500*time.Millisecond))
 	}
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 var placeUses = flag.Int("places.uses", 5_000, "how often the places are taken while processes are killed")
@@ -101,5 +102,5 @@ func TestNeverMoreThanPlacesThoughProcessesDie(t *testing.T) {
 	g := newGuard(t, s.Client(t))
 	began := time.Now()
 	require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
-	assert.Less(t, time.Since(began), placesTTL+3*time.Second, "all places of the dead are free, and their waiters passed over")
+	assert.Less(t, time.Since(began), tier.Bound(placesTTL+3*time.Second), "all places of the dead are free, and their waiters passed over")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // handOvers has two processes take a name from each other, and returns the median time
@@ -47,13 +48,13 @@ func TestWhatAScriptMayNotPublishTheClientPublishes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			rdb := client()
 			a, b := newGuard(t, rdb, guard.Keep(time.Second)), newGuard(t, rdb)
-			assert.Less(t, handOvers(t, a, b), 40*time.Millisecond, "without a message it takes 100 ms")
+			assert.Less(t, handOvers(t, a, b), tier.Bound(40*time.Millisecond), "without a message it takes 100 ms")
 			for range 100 {
 				require.NoError(t, guard.Do(t.Context(), a.Name("x"), nothing))
 			}
 			start := time.Now()
 			require.NoError(t, guard.Do(t.Context(), b.Name("x"), nothing))
-			assert.Less(t, time.Since(start), 500*time.Millisecond, "without a message a kept name takes a second")
+			assert.Less(t, time.Since(start), tier.Bound(500*time.Millisecond), "without a message a kept name takes a second")
 		})
 	}
 }

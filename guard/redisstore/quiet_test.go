@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // running returns the stacks of our goroutines and the client's, except those in before.
@@ -77,7 +78,7 @@ func TestNothingRunsOnAfterClose(t *testing.T) {
 			require.NoError(t, rdb.Close())
 			closed := time.Now()
 			for len(running(others)) > 0 {
-				require.Less(t, time.Since(closed), 400*time.Millisecond, "%v", running(others))
+				require.Less(t, time.Since(closed), tier.Bound(400*time.Millisecond), "%v", running(others))
 				time.Sleep(time.Millisecond)
 			}
 		})

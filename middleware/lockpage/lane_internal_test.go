@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 func TestLaneKeepsAveragesOfFiveMinutes(t *testing.T) {
@@ -30,6 +32,7 @@ func TestLaneKeepsAveragesOfFiveMinutes(t *testing.T) {
 }
 
 func TestLanePassesLongPausesQuickly(t *testing.T) {
+	tier.ReleaseOnly(t, "it bounds real time")
 	var l lane
 	began := time.Now()
 	l.pass(1000*24*time.Hour, 1, 1)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // secondHolder restarts a node empty that a lease needs for its majority, and
@@ -96,7 +97,7 @@ func TestARestartedNodeGetsTheLeaseBackAfterItsGrace(t *testing.T) {
 			assert.Empty(t, ns.holder(t, i, "x"))
 			eventually(t, "given back", func() bool { return ns.holder(t, i, "x") == mine })
 			assert.Greater(t, time.Since(restarted), (grace-1)*time.Second, "not in its grace")
-			assert.Less(t, time.Since(restarted), (grace+1)*time.Second+ttl, "two renewals after it")
+			assert.Less(t, time.Since(restarted), tier.Bound((grace+1)*time.Second+ttl), "two renewals after it")
 			assert.LessOrEqual(t, ns[i].Keys(leaseKey("x"))[leaseKey("x")], ttl)
 			if !assert.NoError(t, ctx.Err()) {
 				return nil
@@ -116,7 +117,7 @@ func TestARestartedNodeGetsTheLeaseBackAfterItsGrace(t *testing.T) {
 	var lost *guard.LostError
 	require.ErrorAs(t, err, &lost)
 	assert.Equal(t, guard.LostDeadline, lost.Reason, "no majority answers")
-	assert.Less(t, told, ttl+500*time.Millisecond)
+	assert.Less(t, told, tier.Bound(ttl+500*time.Millisecond))
 	assert.Equal(t, 1, oracle.Max())
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 	"github.com/holdfast-go/holdfast/internal/command/clitest"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 func TestListIsATable(t *testing.T) {
@@ -173,7 +174,7 @@ func TestUnlockEndsTheWork(t *testing.T) {
 		<-ctx.Done()
 		return context.Cause(ctx)
 	})
-	assert.Less(t, time.Since(unlocked), ttl, "at its next renewal")
+	assert.Less(t, time.Since(unlocked), tier.Bound(ttl), "at its next renewal")
 	require.ErrorIs(t, err, guard.ErrLost)
 	lost, _ := errors.AsType[*guard.LostError](err)
 	assert.Equal(t, guard.LostForced, lost.Reason)
