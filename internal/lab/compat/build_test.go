@@ -28,7 +28,8 @@ const (
 	firstRelease version = "cf3c786"
 )
 
-func releases(t *testing.T) (list []version) {
+// allReleases returns the contents of releases.txt, oldest first.
+func allReleases(t *testing.T) (list []version) {
 	t.Helper()
 	text, err := os.ReadFile("releases.txt")
 	require.NoError(t, err)
@@ -39,11 +40,26 @@ func releases(t *testing.T) (list []version) {
 	return list
 }
 
-// releasesAfter returns the releases that are newer than first.
-func releasesAfter(t *testing.T, first version) []version {
-	all := releases(t)
-	return all[slices.Index(all, first)+1:]
+// releases returns the releases to test. With -short that is only the newest, so that a further
+// release does not make the checks of a commit longer.
+func releases(t *testing.T) []version {
+	all := allReleases(t)
+	if testing.Short() {
+		return all[len(all)-1:]
+	}
+	return all
 }
+
+// releasesSince returns the releases to test, without those that are older than first.
+func releasesSince(t *testing.T, first version) []version {
+	all := allReleases(t)
+	require.Contains(t, all, first)
+	older := all[:slices.Index(all, first)]
+	return slices.DeleteFunc(releases(t), func(v version) bool { return slices.Contains(older, v) })
+}
+
+// needsOldRelease is the reason for leaving a test of one particular release to make release.
+const needsOldRelease = "it builds an older release"
 
 func run(t *testing.T, program string, args ...string) {
 	t.Helper()
@@ -73,6 +89,9 @@ func (v version) artifact(t *testing.T, name string, build func(path string)) st
 func (v version) source(t *testing.T) string {
 	if v == current {
 		return root
+	}
+	if testing.Short() {
+		require.Contains(t, releases(t), v, "a commit's checks build only the newest release; use tier.ReleaseOnly")
 	}
 	return v.artifact(t, "source", func(dir string) {
 		if out, err := exec.Command("git", "-C", root, "archive", "-o", dir+".tar", string(v)).CombinedOutput(); err != nil {

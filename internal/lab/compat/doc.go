@@ -2,6 +2,8 @@
 // each release from the git history, so they need a full clone. Run them with -count=1, because
 // the test cache does not notice changes to the programs that they build.
 //
+// With -short, as in the checks of a commit, they build only the newest release.
+//
 // # Old and new processes on one server
 //
 // The program in the directory replica is built once for each release and once for the current
@@ -17,5 +19,5 @@
 // The files command.txt and telemetry.txt in testdata/RELEASE describe that release and are never
 // edited. They are checked against the release itself and against the current code, which may
 // offer more. Describe additions in files of the same names in testdata/next, and rename that
-// directory when they are released.
+// directory when they are released. A release needs both files.
 package compat

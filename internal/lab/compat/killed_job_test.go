@@ -8,9 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 func TestAnotherProcessRepeatsAKilledRun(t *testing.T) {
+	tier.ReleaseOnly(t, "it bounds real time")
 	const limit = protocol.JobTTL + 2*time.Second
 	current.replicaBinary(t) // Concurrent tests must not build it.
 	var tests sync.WaitGroup

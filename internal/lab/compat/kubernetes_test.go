@@ -30,8 +30,8 @@ func TestKubernetesIsSharedWithReleases(t *testing.T) {
 	s := store{"kubernetes", front.URL}
 	// The other scenarios need a queue.
 	scenarios := slices.Concat(exclusion, jobs, []scenario{{"remembered value expires", expires(protocol.Remember)}})
-	for _, old := range append(releasesAfter(t, firstKubernetes), firstKubernetes) {
-		t.Run(string(old), func(t *testing.T) { mix(t, s, old, scenarios) })
-	}
-	t.Run("freezes and kills", func(t *testing.T) { countUnderFaults(t, s, firstKubernetes, current) })
+	eachReleaseSince(t, firstKubernetes, func(t *testing.T, old version) {
+		mix(t, s, old, scenarios)
+		t.Run("freezes and kills", func(t *testing.T) { countUnderFaults(t, s, old, current) })
+	})
 }

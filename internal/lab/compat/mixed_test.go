@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 var (
@@ -71,7 +72,11 @@ func mix(t *testing.T, s store, old version, scenarios []scenario) {
 }
 
 func eachRelease(t *testing.T, test func(t *testing.T, old version)) {
-	for _, old := range releases(t) {
+	eachReleaseSince(t, allReleases(t)[0], test)
+}
+
+func eachReleaseSince(t *testing.T, first version, test func(t *testing.T, old version)) {
+	for _, old := range releasesSince(t, first) {
 		t.Run(string(old), func(t *testing.T) {
 			old.source(t) // A missing release fails once, not in every scenario.
 			test(t, old)
@@ -80,6 +85,7 @@ func eachRelease(t *testing.T, test func(t *testing.T, old version)) {
 }
 
 func TestRedisIsSharedWithTheFirstRelease(t *testing.T) {
+	tier.ReleaseOnly(t, needsOldRelease)
 	mix(t, startRedis(t), firstRelease, exclusion)
 }
 

@@ -10,24 +10,28 @@ import (
 
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // firstMySQL is the release whose table has no inbox.
 const firstMySQL version = "721cc7e"
 
+// firstInbox is the release that added the inbox.
+const firstInbox version = "3564f4d"
+
 var onMySQL = slices.Concat(everyStore, []scenario{{"semaphore", semaphore}, {"shared lock", sharedLock}})
 
 func TestMySQLIsSharedWithLaterReleases(t *testing.T) {
-	for _, old := range releasesAfter(t, firstMySQL) {
-		t.Run(string(old), func(t *testing.T) {
-			s := store{"mysql", mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync).DSN()}
-			newPair(t).startReplica(s, old).call(migrate)
-			mix(t, s, old, onMySQL)
-		})
-	}
+	eachReleaseSince(t, firstInbox, func(t *testing.T, old version) {
+		s := store{"mysql", mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync).DSN()}
+		newPair(t).startReplica(s, old).call(migrate)
+		mix(t, s, old, onMySQL)
+		t.Run("freezes and kills", func(t *testing.T) { countUnderFaults(t, s, old, current) })
+	})
 }
 
 func TestMySQLIsSharedWithItsFirstRelease(t *testing.T) {
+	tier.ReleaseOnly(t, needsOldRelease)
 	current.replicaBinary(t) // Parallel tests must not build them.
 	firstMySQL.replicaBinary(t)
 	for _, flavor := range []mysqlserver.Flavor{mysqlserver.MariaDB, mysqlserver.MySQL} {

@@ -13,7 +13,11 @@ import (
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
+
+// firstJobs is the release that added package job.
+const firstJobs version = "721cc7e"
 
 // ownName returns the name of a request on the pair's Redis, for calls by the test itself.
 func (p *pair) ownName(req protocol.Request) guard.Name {
@@ -28,7 +32,11 @@ func (p *pair) ownName(req protocol.Request) guard.Name {
 }
 
 func TestNoDueTimeRunsTwiceBesideAReleaseWithAnotherSchedule(t *testing.T) {
-	p := startPair(t, startRedis(t), "721cc7e", current)
+	eachReleaseSince(t, firstJobs, noDueTimeRunsTwice)
+}
+
+func noDueTimeRunsTwice(t *testing.T, old version) {
+	p := startPair(t, startRedis(t), old, current)
 	req, seen, by := p.job("mixed"), map[string]bool{}, map[*replica]int{}
 	req.Op = protocol.RunBriefJob
 	for _, period := range []time.Duration{400 * time.Millisecond, 600 * time.Millisecond} {
@@ -54,7 +62,11 @@ func (d dailyFrom) Next(t time.Time) time.Time {
 }
 
 func TestANewScheduleDoesNotRepeatADueTimeThatAReleaseHasRun(t *testing.T) {
-	p := startPair(t, startRedis(t), "721cc7e", current)
+	eachReleaseSince(t, firstJobs, newScheduleRepeatsNothing)
+}
+
+func newScheduleRepeatsNothing(t *testing.T, old version) {
+	p := startPair(t, startRedis(t), old, current)
 	req := p.job("shared")
 	req.Op, req.Period = protocol.RunBriefJob, 2*time.Second
 	name := p.ownName(req)
@@ -72,7 +84,8 @@ func TestANewScheduleDoesNotRepeatADueTimeThatAReleaseHasRun(t *testing.T) {
 
 // The upgrade page says that the release keeps the new entries, but ends a pause.
 func TestAReleaseKeepsRepeatsAndPausedDueTimesButEndsAPause(t *testing.T) {
-	p := startPair(t, startRedis(t), "721cc7e", current)
+	tier.ReleaseOnly(t, needsOldRelease)
+	p := startPair(t, startRedis(t), firstJobs, current)
 	req := p.job("paused")
 	req.Op, req.Period = protocol.RunJob, time.Second
 	ctx, name := t.Context(), p.ownName(req)

@@ -11,9 +11,11 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
 	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 func TestPostgresPermitsExcludeAReleaseThatHasNone(t *testing.T) {
+	tier.ReleaseOnly(t, needsOldRelease)
 	const release version = "a32893e"
 	p := startPair(t, startPostgres(t, release), release, current)
 	old, next := p.a, p.b

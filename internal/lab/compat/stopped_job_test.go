@@ -12,9 +12,13 @@ import (
 )
 
 // The current code stops a run, the release repeats it and is killed, and the current code repeats it again.
-func TestARunChangesHandsWithAReleaseThatCountsStops(t *testing.T) {
+func TestAStoppedRunChangesHandsWithARelease(t *testing.T) {
+	eachReleaseSince(t, firstJobs, stoppedRunChangesHands)
+}
+
+func stoppedRunChangesHands(t *testing.T, old version) {
 	const period = 366 * 24 * time.Hour
-	p := startPair(t, startRedis(t), "721cc7e", current)
+	p := startPair(t, startRedis(t), old, current)
 	req := p.job("stopped")
 	req.Op, req.Period = protocol.RunJob, period
 	name := p.ownName(req)
