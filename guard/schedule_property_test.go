@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -136,13 +137,13 @@ type callEnd struct {
 // Each call is made twice at the same time: in the crowd, and alone with a Guard and a store of its own.
 func TestEachCallOfACrowdGivesUpWhenItWouldAlone(t *testing.T) {
 	compared := 0
-	for seed := range uint64(150) {
+	for seed := range tier.Size(uint64(150)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			bubble(t, func(t *testing.T) { compared += playCrowd(t, dice{rand.New(rand.NewPCG(seed, 0))}) })
 		})
 	}
 	t.Logf("%d calls gave up", compared)
-	assert.Greater(t, compared, 5000)
+	assert.Greater(t, compared, tier.Size(5000))
 }
 
 func playCrowd(t *testing.T, d dice) (compared int) {

@@ -80,7 +80,7 @@ func TestNeverMoreThanPlacesThoughProcessesDie(t *testing.T) {
 	all := []*process{begin(), begin(), begin()}
 	uses := func() int { n, _ := strconv.Atoi(book.Get(t.Context(), "uses").Val()); return n }
 	deaths := 0
-	for uses() < *placeUses {
+	for uses() < tier.Size(*placeUses) {
 		// On a slow machine processes would otherwise die faster than their successors get to work.
 		goal := uses() + 250
 		eventually(t, "the permits are used", func() bool { time.Sleep(20 * time.Millisecond); return uses() >= goal })

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/redlock"
 	"github.com/holdfast-go/holdfast/internal/runs"
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // wire is the connection of one process to one node. It delays and loses requests about values.
@@ -199,7 +200,8 @@ func (p *process) look(ctx context.Context) (v guard.Saved, err error) {
 // A reader without the lock returned an unconfirmed write, which the next holder's seal then replaced
 // with the older value.
 func TestReadsNeverGoBack(t *testing.T) {
-	const rounds, holders, readers = 300, 5, 3
+	const holders, readers = 5, 3
+	rounds := tier.Size(300)
 	var reads int32
 	for round := range uint64(rounds) {
 		synctest.Test(t, func(t *testing.T) {
