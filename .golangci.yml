@@ -2,7 +2,7 @@
 version: "2"
 
 run:
-  timeout: 15m
+  timeout: 45m # with a cold cache, beside tests that take precedence
   allow-parallel-runners: true # two terminals may lint at once
 
 linters:

@@ -3,14 +3,16 @@
 
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-8s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@printf '\nTimes are for two cores and a warm cache. After a change to one of these, also run bash .ci/check.sh with its steps:\n\n'
+	@awk -F ' *[|] *' '/^#/ { on = /Further steps/ } on && $$3 ~ /`/ { gsub(/`/, ""); print "  " $$2 "\n      " $$3 }' CONTRIBUTING.md
 
 test: ## test the main module, in about a minute; installs redis-server where it is missing
 	@bash .ci/test.sh
 
-check: ## before a push: lint, race detector, real servers, bounds in real time ...
+check: ## before a push: lint, API, race detector, contracts, the newest release
 	@bash .ci/check.sh
 
-release: ## daily and before a release: newest dependencies and servers, models, mutants ...
+release: ## daily and before a release: every test in full, older releases, newest dependencies, mutants ...
 	@bash .ci/check.sh release
 
 lint: ## gofmt, go mod tidy, golangci-lint, and go vet for other platforms
@@ -44,7 +46,7 @@ clientgo: ## of make release: kubestore beside client-go's election: exclusion, 
 	@bash .ci/setup kube-apiserver etcd
 	cd internal/lab/clientgo && go test -count=1 -vet=off -v -gcflags='k8s.io/...=-N -l -dwarf=false' . $(ARGS)
 
-year: ## simulate a year of jobs for every schedule and zone; make check plays five
+year: ## simulate a year of jobs for every schedule and zone; make release plays five
 	go test -C internal/lab -count=1 -v ./model/jobyear -run Year -all
 
 faults: ## the long share of the fault suite

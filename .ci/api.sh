@@ -1,13 +1,24 @@
 #!/usr/bin/env bash
-# Fails if the API of a public module has changed incompatibly since any of the
-# releases in internal/lab/compat/releases.txt, or since cf3c786. What a32893e changed of that one
-# is listed in .ci/api/cf3c786.txt and explained in docs/upgrading.md.
+# Fails if the API of a public module has changed incompatibly:
+#
+#	.ci/api.sh        since the newest release in internal/lab/compat/releases.txt
+#	.ci/api.sh all    since any release in that file, or since cf3c786
+#
+# What a32893e changed of cf3c786 is listed in .ci/api/cf3c786.txt and explained in docs/upgrading.md.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 apidiff=golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
 modules=(. guard/etcdstore guard/zkstore)
-releases="cf3c786 $(grep '^[^#]' internal/lab/compat/releases.txt)"
+releases=$(grep '^[^#]' internal/lab/compat/releases.txt)
+case ${1:-newest} in
+newest) releases=$(tail -n 1 <<<"$releases") ;;
+all) releases="cf3c786 $releases" ;;
+*)
+	echo "usage: .ci/api.sh [all]" >&2
+	exit 2
+	;;
+esac
 
 for release in $releases; do
 	if ! git cat-file -e "$release^{commit}"; then

@@ -3,8 +3,8 @@
 #
 #	.ci/check.sh            those of a commit
 #	.ci/check.sh release    those of a release, which test the world around us and the tests themselves
-#	.ci/check.sh STEP...    some steps, such as lint, or race:DIRECTORY for the packages below it
-#	.ci/check.sh --list     prints the steps of a commit
+#	.ci/check.sh STEP...    some steps, such as lint, race:DIRECTORY or timing:DIRECTORY
+#	.ci/check.sh --list     prints the steps of a commit, and --list release those of a release
 #
 # The first two install the tools that are missing.
 set -euo pipefail
@@ -15,13 +15,18 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 golangci=github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 
 # Each tier has steps that only need the processor, steps that mostly wait for servers (the longest
-# first), and steps that measure real time and so run alone.
-commit_busy="format tidy lint workflow api simulations"
-commit_waiting="$(race_directories | sed 's/^/race:/') installs"
-commit_alone=timing
-release_busy="vet model billing_virtual"
-release_waiting="mutate billing_real newest servers"
-release_alone="clientgo lottery zookeeper"
+# first), and steps that depend on real time and so run alone.
+#
+# A commit runs a selection of the tests, with -short; see internal/testenv/tier. The steps race,
+# timing, model and simulations of a release run every test, without that flag.
+commit_busy="format tidy lint workflow api"
+commit_waiting="core contracts compat repo"
+commit_alone=redlock
+release_busy="vet api:all model simulations billing_virtual"
+release_waiting="$(race_directories | sed 's/^/race:/') mutate billing_real newest servers installs"
+release_alone="timing clientgo lottery zookeeper"
+
+# Each -timeout below only catches a hang, and is at least three times the usual duration.
 
 format() {
 	local wrong
@@ -46,26 +51,53 @@ lint() { each_module go run "$golangci" run --config "$PWD/.golangci.yml" ./...;
 
 workflow() { bash .ci/workflow.sh; }
 
-api() { bash .ci/api.sh; }
+api() { bash .ci/api.sh "$1"; }
 
 installs() { bash .ci/install.sh; }
 
-race() { cd "${1:?name a directory}" && list=$(packages -v "$timing") && test_race "$list" -timeout 15m; }
+# The race detector on the engine, Redis, Redlock and the middleware. It takes one package at a time,
+# which leaves enough of the processor to the servers of the step beside it.
+core() {
+	local list
+	list=$(go list ./guard/... ./middleware/... ./otelx/... ./fence/... ./retry/...)
+	list=$(grep -vE "$timing|/(cas|casstore|kubestore|mysqlstore|pgstore|guardtest)$" <<<"$list")
+	test_race "$list" -short -timeout 15m -p 1
+}
+
+# The suites of guardtest on real servers. make test has those of Redis.
+contracts() {
+	local dir status=0 suites='^Test(Contract|Verbs|Fleet|Backend)$'
+	for dir in internal/lab/stores/*store $store_modules; do
+		(cd "$dir" && test_matching "$suites" -short -timeout 10m) || status=1
+	done
+	return $status
+}
+
+# Stored data, a mixed fleet and the golden files, with the newest release.
+compat() { cd internal/lab && test_some ./compat/... -short -timeout 15m; }
+
+# The import table, these scripts, and whether each mutant still fits the code.
+repo() { cd internal/lab && test_some './repo/... ./mutate' -short -timeout 10m; }
+
+# The contract, restarts and tokens of a Redlock on real servers, whose leases last only a second.
+redlock() { test_some ./guard/redlock/timing -short -timeout 10m; }
+
+race() { cd "${1:?name a directory}" && list=$(packages -v "$timing") && test_race "$list" -timeout 1h; }
 
 # One package at a time, with nothing else running and without the race detector:
 # that is what they bound.
-timing_here() { list=$(packages "$timing") && test_some "$list" -timeout 10m -p 1; }
-timing() { each_module timing_here; }
+timing_here() { list=$(packages "$timing") && test_some "$list" -timeout 30m -p 1; }
+timing() { if [ -n "$1" ]; then cd "$1" && timing_here; else each_module timing_here; fi; }
 
-# The simulations run the real code in virtual time, on one goroutine at a time like the models, so
-# the race detector could only slow them.
-simulations() { cd internal/lab && test_some './model/jobyear ./model/restart' -timeout 10m; }
+# The models and the simulations run on one goroutine at a time, so the race detector could only
+# slow them.
+simulated='/(jobyear|restart)$' # These packages run the real code in virtual time.
+model() { cd internal/lab/model && list=$(packages -v "$simulated") && test_some "$list" -timeout 2h; }
+simulations() { cd internal/lab/model && list=$(packages "$simulated") && test_some "$list" -timeout 2h; }
 
-model() { cd internal/lab && test_some ./model/... -timeout 10m; }
-
-# make check plays a few seeds, and a minute on each server.
-billing_virtual() { cd internal/lab && test_some './billing -seeds 500' -run Virtual -timeout 40m; }
-billing_real() { cd internal/lab && test_some './billing -length 10m' -run Real -timeout 20m; }
+# The race step plays a few seeds, and a minute on each server.
+billing_virtual() { cd internal/lab && test_some './billing -seeds 500' -run Virtual -timeout 3h; }
+billing_real() { cd internal/lab && test_some './billing -length 10m' -run Real -timeout 1h; }
 
 mutate() { go run -C internal/lab ./mutate/run; }
 
@@ -87,7 +119,7 @@ lottery() {
 # The race step has a single server. This one has an ensemble of three, and the benchmark.
 zookeeper() {
 	local play=(go run -C internal/lab ./faults lottery -seed "${HOLDFAST_TEST_SEED:-1}" -memory 0 -redis 0 -postgres 0 -etcd 0 -mysql 0 -mariadb 0 -kubernetes 0) status=0
-	go test -C guard/zkstore -count=1 -run 'Ensemble|Leader' -ensemble || status=1
+	go test -C guard/zkstore -count=1 -timeout 30m -run 'Ensemble|Leader' -ensemble || status=1
 	go test -C guard/zkstore -run '^$' -bench . -benchtime 10s || status=1
 	"${play[@]}" -zookeeper 200 -logs || status=1
 	"${play[@]}" -zookeeper 40 -control || status=1
@@ -118,7 +150,7 @@ side_by_side() {
 # shellcheck disable=SC2086 # The lists are split into steps.
 case ${1:-commit} in
 --list)
-	printf '%s\n' $commit_busy $commit_waiting $commit_alone
+	for steps in "${2:-commit}"_{busy,waiting,alone}; do printf '%s\n' ${!steps}; done
 	exit
 	;;
 commit | release)

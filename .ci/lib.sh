@@ -4,7 +4,7 @@
 module=$(go list -m)
 store_modules='guard/etcdstore guard/zkstore' # These are public too.
 
-timing='/timing(/|$)' # These packages test bounds in real time, so make test leaves them to make check.
+timing='/timing(/|$)' # These packages depend on real time, so they run alone and make test leaves them out.
 
 # packages GREP-ARGUMENTS: the packages of the module here whose paths grep -E lets through.
 # Assign its output to a variable, or its failure would pass for a module without tests.
@@ -47,6 +47,19 @@ test_some() {
 	[ -n "$packages" ] || return 0
 	# shellcheck disable=SC2086 # import paths have no spaces
 	go test -count=1 -vet=off -toolexec nice "$@" $packages
+}
+
+# test_matching PATTERN GO-TEST-ARGUMENTS...: runs the matching tests of the package here. Unlike
+# go test, it fails if there are none, so that a renamed test cannot drop out unnoticed.
+test_matching() {
+	local out status=0
+	out=$(test_some . -run "$@" 2>&1) || status=1
+	printf '%s\n' "$out"
+	if [[ $out == *'[no test'* ]]; then
+		printf 'FAIL\t%s has no test that matches %s\n' "$PWD" "$1"
+		status=1
+	fi
+	return $status
 }
 
 # test_race PACKAGES GO-TEST-ARGUMENTS...: test_some with the race detector. Its runtime

@@ -11,7 +11,7 @@ test_upgraded() {
 	go list -m -f '{{if not (or .Indirect .Main)}}{{.Path}} {{.Version}}{{end}}' all
 	go vet ./...
 	list=$(packages -v "$timing")
-	test_some "$list" -timeout 10m
+	test_some "$list" -timeout 30m
 }
 
 go get -u -t ./...

@@ -68,6 +68,6 @@ failed=0
 for server in redis-server valkey-server; do
 	export HOLDFAST_REDIS_SERVER=$dir/$server
 	"$HOLDFAST_REDIS_SERVER" --version
-	test_some ./guard/redisstore -timeout 5m "$@" || failed=$((failed + 1))
+	test_some ./guard/redisstore -timeout 15m "$@" || failed=$((failed + 1))
 done
 exit "$failed"

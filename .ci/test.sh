@@ -26,4 +26,4 @@ echo "building, which takes some minutes the first time, and testing:"
 # processors, and those that wait longest start first.
 slow='/guard/redisstore$|/internal/command/run$'
 list=$(packages "$slow" && packages -v "$slow|$timing")
-test_some "$list" -timeout 3m -p $(($(getconf _NPROCESSORS_ONLN) + 2)) | tally
+test_some "$list" -short -timeout 10m -p $(($(getconf _NPROCESSORS_ONLN) + 2)) | tally

@@ -37,14 +37,14 @@ jobs:
       matrix:
         step: ${{ fromJSON(needs.list.outputs.steps) }}
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 60
     container:
       image: golang:1.26-bookworm
       options: --init # Tests kill process trees, and the orphans must be reaped.
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
-          fetch-depth: 0 # The compatibility and installation checks build older commits.
+          fetch-depth: 0 # The compatibility and API checks build older commits.
           persist-credentials: false
       - uses: ./.github/actions/setup
       - run: if [ "$STEP" = test ]; then make test; else bash .ci/check.sh "$STEP"; fi

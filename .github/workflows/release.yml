@@ -11,14 +11,14 @@ permissions:
 jobs:
   release:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 360
     container:
       image: golang:1.26-bookworm # .ci/servers.sh needs Debian.
       options: --init # Tests kill process trees, and the orphans must be reaped.
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
-          fetch-depth: 0 # Some mutants are tested against older commits.
+          fetch-depth: 0 # The compatibility and installation checks build older commits.
           persist-credentials: false
       - uses: ./.github/actions/setup
       - run: make release

@@ -33,11 +33,13 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 	"github.com/holdfast-go/holdfast/middleware/lockpage"
 )
 
-// fullCommand returns an environment in which holdfast is the build with etcd.
+// fullCommand returns an environment in which holdfast is the build with etcd. With -short it skips the test.
 func fullCommand(t *testing.T) []string {
+	tier.ReleaseOnly(t, "trying the command on every kind of server takes over a minute")
 	binary := current.artifact(t, "full/holdfast", func(path string) {
 		run(t, "go", "build", "-C", root+"/guard/etcdstore", "-buildvcs=false", noDebugInfo, "-o", path, "./cmd/holdfast")
 	})

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // A case in command.txt is a line of bash after "$ ", the lines of JSON that it prints, and
@@ -30,6 +31,9 @@ func TestCommandMatchesGoldenFiles(t *testing.T) {
 		t.Run(string(v), func(t *testing.T) {
 			files, _ := filepath.Glob(filepath.Join("testdata", v.golden(), "command.txt"))
 			require.NotEmpty(t, files)
+			if v != current {
+				tier.ReleaseOnly(t, "neither a release nor its golden files change")
+			}
 			for _, file := range files {
 				runCases(t, file, commandEnvironment(t, v))
 			}

@@ -27,10 +27,10 @@ case $call in *"$FAILS"*) exit 255 ;; esac
 func standInRepository(t *testing.T) string {
 	t.Helper()
 	files := fstest.MapFS{".ci/setup": {}}
-	for _, dir := range []string{".", "nested", "internal/lab", "internal/lab/clientgo"} {
+	for _, dir := range []string{".", "nested", "guard/etcdstore", "guard/zkstore", "internal/lab", "internal/lab/clientgo"} {
 		files[filepath.Join(dir, "go.mod")] = &fstest.MapFile{}
 	}
-	for _, dir := range []string{"compat", "model"} {
+	for _, dir := range []string{"compat", "model", "stores/pgstore"} {
 		files["internal/lab/"+dir+"/doc.go"] = &fstest.MapFile{}
 	}
 	for _, name := range []string{".ci/check.sh", ".ci/lib.sh"} {
@@ -72,17 +72,26 @@ func TestEveryStepRunsAndAnyFailureFailsTheCheck(t *testing.T) {
 	}{
 		{
 			together: []string{
-				"gofmt", "mod tidy", "golangci-lint", "workflow.sh", "api.sh", "install.sh", "./model/jobyear",
-				"standin in root", "standin in nested", "standin in compat",
+				"gofmt", "mod tidy", "golangci-lint", "workflow.sh", "api.sh", "standin in root",
+				" . in pgstore", " . in etcdstore", " . in zkstore", "./compat/...", "./repo/...",
 			},
-			alone: []string{"timing in root", "timing in lab", "timing in nested"},
-			fails: []string{none, "golangci-lint", "standin in nested", "timing in root"},
+			alone: []string{"redlock/timing in root"},
+			fails: []string{none, "golangci-lint", "standin in root", " . in pgstore", "./compat/...", "redlock/timing"},
 		},
 		{
-			args:     []string{"release"},
-			together: []string{"go vet", "./model/...", "mutate/run", "newest.sh", "servers.sh"},
-			alone:    []string{"make clientgo", "-logs", "-control", "-ensemble", "-bench", "-zookeeper 200", "-control"},
-			fails:    []string{none, "go vet", "mutate/run", "make clientgo", "-logs", "-control", "-ensemble", "-bench", "-zookeeper 200"},
+			args: []string{"release"},
+			together: []string{
+				"go vet", "api.sh all", " in model", "mutate/run", "newest.sh", "servers.sh", "install.sh",
+				"standin in root", "standin in nested", "standin in compat",
+			},
+			alone: []string{
+				"timing in root", "timing in etcdstore", "timing in zkstore", "timing in lab", "timing in nested",
+				"make clientgo", "-logs", "-control", "-ensemble", "-bench", "-zookeeper 200", "-control",
+			},
+			fails: []string{
+				none, "go vet", "mutate/run", "standin in nested", "timing in root",
+				"make clientgo", "-logs", "-control", "-ensemble", "-bench", "-zookeeper 200",
+			},
 		},
 	} {
 		for _, fails := range tier.fails {
@@ -104,9 +113,11 @@ func TestEveryStepRunsAndAnyFailureFailsTheCheck(t *testing.T) {
 // The GitHub workflow makes a job of each listed step.
 func TestTheListedStepsAreTheWholeCheck(t *testing.T) {
 	dir := standInRepository(t)
-	list, calls := check(t, dir, none, "--list")
-	assert.Empty(t, calls)
-	_, got := check(t, dir, none, strings.Fields(list)...)
-	_, want := check(t, dir, none)
-	assert.ElementsMatch(t, want, got)
+	for _, tier := range [][]string{nil, {"release"}} {
+		list, calls := check(t, dir, none, append([]string{"--list"}, tier...)...)
+		assert.Empty(t, calls)
+		_, got := check(t, dir, none, strings.Fields(list)...)
+		_, want := check(t, dir, none, tier...)
+		assert.ElementsMatch(t, want, got)
+	}
 }

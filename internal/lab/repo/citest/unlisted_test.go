@@ -36,17 +36,30 @@ func TestAStepFailsIfItsPackagesCannotBeListed(t *testing.T) {
 		"a/a_test.go": failingTest, "timing/a_test.go": failingTest,
 		"b/new_test.go": "", // go list then fails, and prints no package at all.
 	})
-	for _, args := range [][]string{{"test.sh"}, {"check.sh", "race:."}, {"check.sh", "timing"}} {
+	for _, args := range [][]string{{"test.sh"}, {"check.sh", "race:."}, {"check.sh", "timing"}, {"check.sh", "timing:."}, {"check.sh", "core"}} {
 		args[0] = filepath.Join(dir, ".ci", args[0])
 		out, err := exec.CommandContext(t.Context(), "bash", args...).CombinedOutput()
 		assert.Error(t, err, "%s", out)
 	}
 }
 
-// The README of the lab says that make check finds new directories by itself, and each step is a job on GitHub.
+func TestAStoreWhoseContractWasRenamedFailsTheCheck(t *testing.T) {
+	const passingContract = "package p\n\nimport \"testing\"\n\nfunc TestContract(*testing.T) {}\n"
+	dir := scriptsOver(t, map[string]string{
+		"internal/lab/stores/pgstore/a_test.go": strings.Replace(passingContract, "Contract", "Renamed", 1),
+		"guard/etcdstore/a_test.go":             passingContract,
+		"guard/zkstore/a_test.go":               passingContract,
+	})
+	out, err := exec.CommandContext(t.Context(), "bash", dir+"/.ci/check.sh", "contracts").CombinedOutput()
+	require.Error(t, err, "%s", out)
+	assert.Contains(t, string(out), "pgstore has no test that matches")
+	assert.Equal(t, 1, strings.Count(string(out), "FAIL"), "%s", out)
+}
+
+// The README of the lab says that make release finds new directories by itself.
 func TestANewModuleInTheLabIsListedOnce(t *testing.T) {
 	dir := scriptsOver(t, map[string]string{"internal/lab/go.mod": "module lab\n", "internal/lab/fresh/go.mod": "module fresh\n"})
-	out, err := exec.CommandContext(t.Context(), "bash", dir+"/.ci/check.sh", "--list").Output()
+	out, err := exec.CommandContext(t.Context(), "bash", dir+"/.ci/check.sh", "--list", "release").Output()
 	require.NoError(t, err)
 	assert.Equal(t, 1, strings.Count(string(out), "race:internal/lab/fresh\n"), "%s", out)
 }
