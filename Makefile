@@ -3,13 +3,13 @@
 
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-8s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
-	@printf '\nTimes are for two cores and a warm cache. After a change to one of these, also run bash .ci/check.sh with its steps:\n\n'
+	@printf '\nTimes are for a fresh clone on two cores, with the dependencies in the build cache.\nAfter a change to one of these, also run bash .ci/check.sh with its steps:\n\n'
 	@awk -F ' *[|] *' '/^#/ { on = /Further steps/ } on && $$3 ~ /`/ { gsub(/`/, ""); print "  " $$2 "\n      " $$3 }' CONTRIBUTING.md
 
-test: ## test the main module, in about a minute; installs redis-server where it is missing
+test: ## test the main module, in 4 minutes; installs redis-server where it is missing
 	@bash .ci/test.sh
 
-check: ## before a push: lint, API, race detector, contracts, the newest release
+check: ## before a push, in 14 minutes: lint, API, race detector, contracts, the newest release
 	@bash .ci/check.sh
 
 release: ## daily and before a release: every test in full, older releases, newest dependencies, mutants ...
