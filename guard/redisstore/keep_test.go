@@ -36,6 +36,7 @@ func TestAKeptNameNeedsFewCalls(t *testing.T) {
 }
 
 func TestWithoutChannelsNothingIsKept(t *testing.T) {
+	tier.ReleaseOnly(t, "only a bound on real time shows its fault")
 	t.Parallel()
 	s, _, rdb := user(t, append(documentedRights(t, ""), "resetchannels")...)
 	a, b := newGuard(t, rdb, guard.Keep(time.Second)), newGuard(t, s.Client(t))
@@ -45,7 +46,7 @@ func TestWithoutChannelsNothingIsKept(t *testing.T) {
 		}
 		start := time.Now()
 		require.NoError(t, guard.Do(t.Context(), b.Name("x"), nothing))
-		assert.Less(t, time.Since(start), tier.Bound(500*time.Millisecond))
+		assert.Less(t, time.Since(start), 500*time.Millisecond)
 	}
 }
 

@@ -39,6 +39,7 @@ func handOvers(t *testing.T, a, b *guard.Guard) time.Duration {
 // A managed Cluster refuses the messages of scripts. Then the client sends them, and
 // nobody has to find out by asking that the name is free.
 func TestWhatAScriptMayNotPublishTheClientPublishes(t *testing.T) {
+	tier.ReleaseOnly(t, "only a bound on real time shows its fault")
 	undo := redisstore.BreakPublish()
 	defer undo()
 	for name, client := range map[string]func() redis.UniversalClient{
@@ -48,13 +49,13 @@ func TestWhatAScriptMayNotPublishTheClientPublishes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			rdb := client()
 			a, b := newGuard(t, rdb, guard.Keep(time.Second)), newGuard(t, rdb)
-			assert.Less(t, handOvers(t, a, b), tier.Bound(40*time.Millisecond), "without a message it takes 100 ms")
+			assert.Less(t, handOvers(t, a, b), 40*time.Millisecond, "without a message it takes 100 ms")
 			for range 100 {
 				require.NoError(t, guard.Do(t.Context(), a.Name("x"), nothing))
 			}
 			start := time.Now()
 			require.NoError(t, guard.Do(t.Context(), b.Name("x"), nothing))
-			assert.Less(t, time.Since(start), tier.Bound(500*time.Millisecond), "without a message a kept name takes a second")
+			assert.Less(t, time.Since(start), 500*time.Millisecond, "without a message a kept name takes a second")
 		})
 	}
 }
