@@ -17,8 +17,8 @@ golangci=github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 # Each tier has steps that only need the processor, steps that mostly wait for servers (the longest
 # first), and steps that depend on real time and so run alone.
 #
-# A commit runs a selection of the tests, with -short; see internal/testenv/tier. The steps race,
-# timing, model and simulations of a release run every test, without that flag.
+# A commit runs a selection of the tests, with -short; see internal/testenv/tier. A release runs
+# every test, without that flag.
 commit_busy="format tidy lint workflow api"
 commit_waiting="core contracts compat repo"
 commit_alone=redlock
@@ -150,6 +150,10 @@ side_by_side() {
 # shellcheck disable=SC2086 # The lists are split into steps.
 case ${1:-commit} in
 --list)
+	if [[ ! ${2:-commit} =~ ^(commit|release)$ ]]; then
+		echo "usage: .ci/check.sh --list [release]" >&2
+		exit 2
+	fi
 	for steps in "${2:-commit}"_{busy,waiting,alone}; do printf '%s\n' ${!steps}; done
 	exit
 	;;

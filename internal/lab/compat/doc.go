@@ -19,6 +19,7 @@
 //
 // The files command.txt and telemetry.txt in testdata/RELEASE describe that release and are never
 // edited. They are checked against the release itself and against the current code, which may
-// offer more. Describe additions in files of the same names in testdata/next, and rename that
-// directory when they are released. A release needs both files.
+// offer more. Describe additions in files of the same names in testdata/next, which the first
+// addition creates, and rename that directory when they are released. A release needs both files;
+// if it added nothing, a file holds only a comment that says so.
 package compat
