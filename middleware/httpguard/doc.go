@@ -11,7 +11,7 @@
 // fence). Requests on other routes and with other keys are not affected.
 //
 // To run a repeated request only once and replay its response, use [Idempotent]. To let requests
-// finish in a deploy, use [Track]. The rest of this comment describes [New].
+// finish in a deploy, use [Track]. The rest of this comment describes [New], unless it names them.
 //
 // # Status codes
 //
@@ -26,7 +26,7 @@
 //	413  it did not run: the body is larger than an outer middleware allows
 //	412  it ran: the client's fencing token is stale
 //	500  it ran and the lease was lost: the outcome is unknown
-//	500  it ran, was cut short and chose no status: the outcome is unknown
+//	500  it ran and left its response unfinished: the outcome is unknown
 //	500  it did not run: a mistake in the program, such as a nested lock
 //	500  it ran, and used [Error] for another lock that was taken, or a deadline
 //	499  the client has left before the handler ran or answered, no body
@@ -39,21 +39,37 @@
 // cause, as [signal.NotifyContext] does: without one they look like those of
 // clients that have left.
 //
-// # Handlers that are cut short
+// # Unfinished responses
 //
-// net/http answers 200 for a handler that chooses no status. Here the client gets the 500 with the code
-// "lost", or a response that breaks off, if the handler
+// A handler returns no error, and net/http takes whatever it has written for a whole response. [New],
+// [Idempotent] and [Track] therefore check the response when the handler returns. It is unfinished in
+// three cases:
 //
-//   - wrote nothing or less than its Content-Length, and guard.Cause is not nil: its context has ended,
-//     or a lock that it took was lost or unreachable;
-//   - began its body without WriteHeader before its context ended and returned afterwards, unless the
-//     body has reached a Content-Length.
+//  1. The handler wrote nothing or less than its Content-Length, and guard.Cause is not nil: its context has
+//     ended, or a lock that it took was lost or unreachable. For Idempotent a short body alone is enough.
+//  2. The Guard has cancelled the handler, because of a shutdown or a lost lock, and the status is a 2xx.
+//     Such a response stands only if it is provably complete, or if its WriteHeader came after the
+//     cancellation.
+//  3. The context has ended for another reason, such as a deadline, after the handler began its body
+//     without WriteHeader. Such a response stands only if it is provably complete.
 //
-// Any other response is kept if the lease stood, also after guard.Guard.Shutdown has cancelled the handler.
-// So a stream that is meant to end at its deadline calls WriteHeader first. A handler that gives up after
-// WriteHeader, or in the middle of its body because of an inner lock, has to panic with
-// [http.ErrAbortHandler]. Wrappers of the ResponseWriter often call WriteHeader for the handler, so put
-// compression outside these middlewares, and use the manual's adapters with gin and echo.
+// A response is provably complete if it has reached its Content-Length, or can have no body: 204, 205 and
+// the answer to HEAD. In place of an unfinished response the client gets the 500 with the code "lost", which
+// means that the outcome is unknown. If the response has been passed on in part, it breaks off instead.
+//
+// Every other response is kept, unless the lease of New was lost. So a handler that finishes its work in spite
+// of a shutdown calls WriteHeader afterwards, and a stream that is meant to end at its deadline calls it first.
+// A handler that gives up in a way that these cases do not cover has to panic with [http.ErrAbortHandler].
+//
+// Track differs in three ways. It leaves a response alone whose context was not ended by the Guard, but by a
+// deadline or the client. It buffers nothing before the cancellation, so a response that began earlier can
+// only break off. And after the cancellation it also replaces an empty 200 that neither New nor Idempotent
+// has kept, and an empty 503, because routers and [http.TimeoutHandler] write those in a handler's place.
+//
+// The middlewares cannot tell a handler's WriteHeader from that of a wrapper between them and the handler. They
+// miss a cut if the whole body was buffered until after the cancellation, by that wrapper or by the handler, and
+// the wrapper then calls WriteHeader. So put compression outside New and Idempotent, or outside Track for a route
+// without them, and use the manual's adapters with gin and echo.
 //
 // # Lost leases
 //

@@ -142,8 +142,8 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case aborted:
 		out.breakOff()
 	case err == nil:
-		noteFinished(r)
 		out.end()
+		noteFinished(w, r)
 	case !ran:
 		m.refuse(w, r, err)
 	case out.hijacked, out.status >= http.StatusInternalServerError: // which promises nothing

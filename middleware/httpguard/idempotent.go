@@ -43,9 +43,8 @@ var (
 // Every status that the handler chose is replayed, including 5xx, because a failed handler may have
 // done part of its work. The exceptions declare that it did nothing, and free the key: 409, 429 or
 // 503 with Retry-After, 307 and 308, and what [FreeKeyIf] adds. A handler that chooses no status has
-// answered 200, unless it was cut short as the package comment describes. Then the outcome is unknown, as
-// it is for any body that is shorter than its Content-Length. This request and all repeats get the 500
-// until [FreeKey] is called.
+// answered 200. An unfinished response, as the package comment defines it, is not stored: this request and
+// all repeats get the 500 until [FreeKey] is called.
 //
 // Neither a client that hangs up nor an outage of the store cancels the handler. Its context keeps
 // the request's values and deadline, and ends if an outer lock is lost or guard.Guard.Shutdown runs
@@ -111,6 +110,7 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		m.refuse(w, r, err)
 	case earlier != nil:
 		earlier.replay(w)
+		noteFinished(w, r)
 	default:
 		m.serveFirst(w, r, body, c)
 	}
@@ -165,16 +165,14 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body []b
 	default:
 		c.finish(c.completed(out.response()))
 	}
-	noteFinished(r)
 	out.send()
+	noteFinished(w, r)
 }
 
 // withoutHangUp returns a context that ends with work, at the deadline of the request, and when a
 // Guard cancels the request.
 func withoutHangUp(work, request context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := endingFor(work, request, func(cause error) bool {
-		return errors.Is(cause, guard.ErrLost) || errors.Is(cause, guard.ErrClosed)
-	})
+	ctx, cancel := endingFor(work, request, fromGuard)
 	if deadline, ok := request.Deadline(); ok {
 		limited, stop := context.WithDeadline(ctx, deadline)
 		return limited, func() { stop(); cancel() }

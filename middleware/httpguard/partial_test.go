@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
@@ -25,6 +26,9 @@ func scripted(script string) http.HandlerFunc {
 				"declare": func() { w.Header().Set("Content-Length", "8") },
 				"200":     func() { w.WriteHeader(http.StatusOK) },
 				"201":     func() { w.WriteHeader(http.StatusCreated) },
+				"204":     func() { w.WriteHeader(http.StatusNoContent) },
+				"206":     func() { w.WriteHeader(http.StatusPartialContent) },
+				"404":     func() { w.WriteHeader(http.StatusNotFound) },
 				"write":   func() { io.WriteString(w, "half") },
 				"flush":   func() { http.NewResponseController(w).Flush() },
 				"outlive": func() { <-r.Context().Done() },
@@ -144,7 +148,25 @@ func shutDownSoon(g *guard.Guard, drain time.Duration) {
 }
 
 func TestWhatAHandlerAnswersInTheGraceOfShutdown(t *testing.T) {
-	for script, want := range map[string]int{"outlive 201": 201, "outlive 200": 200, "outlive write": 200, "outlive": 500, "write outlive": 500} {
+	for script, want := range map[string]int{
+		"outlive 201":                     201,
+		"outlive 200":                     200,
+		"outlive 200 write":               200,
+		"outlive declare write write":     200,
+		"declare 201 write write outlive": 201,
+		"204 outlive":                     204,
+		"404 write outlive":               404,
+		"outlive":                         500,
+		"outlive write":                   500,
+		"outlive declare 200 write":       500,
+		"write outlive":                   500,
+		"write outlive 200":               500,
+		"200 outlive":                     500,
+		"200 write outlive":               500,
+		"201 outlive":                     500,
+		"201 write outlive":               500,
+		"206 write outlive write":         500,
+	} {
 		t.Run(script, func(t *testing.T) {
 			withService(t, 0, func(t *testing.T, s *service) {
 				g, err := guard.New(s.store)
@@ -154,6 +176,61 @@ func TestWhatAHandlerAnswersInTheGraceOfShutdown(t *testing.T) {
 				answers(t, httpguard.Track(g)(once(lock(scripted(script)))), payment(), want)
 				other, _ := s.replica(ok)
 				answers(t, other, payment(), want)
+			})
+		})
+	}
+}
+
+// A service that serves only while it leads has the term as the base of its requests' contexts.
+func TestHalfABodyIsNotStoredWhenTheWorkAroundItsHandlerIsCancelled(t *testing.T) {
+	for name, around := range map[string]func(context.Context, *guard.Guard, func(context.Context) error) error{
+		"a lost lock": func(ctx context.Context, g *guard.Guard, serve func(context.Context) error) error {
+			return guard.Do(ctx, g.With(guard.MaxHold(time.Second)).Name("outer"), serve)
+		},
+		"the end of a term": func(ctx context.Context, g *guard.Guard, serve func(context.Context) error) error {
+			shutDownSoon(g, time.Minute)
+			return guard.Lead(ctx, g.Name("outer"), serve)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withService(t, 1, func(t *testing.T, s *service) {
+				once, _ := s.replica(scripted("200 write outlive"))
+				require.Error(t, around(t.Context(), inMemory(t), func(ctx context.Context) error {
+					answers(t, once, payment().WithContext(ctx), 500)
+					return nil
+				}))
+				answers(t, once, payment(), 500)
+			})
+		})
+	}
+}
+
+// slowRelease is a store whose releases take 400 ms.
+type slowRelease struct{ *memstore.Store }
+
+func (s slowRelease) Release(ctx context.Context, l guard.Lease) error {
+	time.Sleep(400 * time.Millisecond)
+	return s.Store.Release(ctx, l)
+}
+
+func TestAHandlerThatHasReturnedKeepsItsAnswerIfShutdownCancelsDuringTheRelease(t *testing.T) {
+	for _, script := range []string{"", "write", "200 write flush write"} {
+		t.Run(script, func(t *testing.T) {
+			withService(t, 0, func(t *testing.T, s *service) {
+				g, err := guard.New(slowRelease{s.store})
+				require.NoError(t, err)
+				once, lock := httpguard.Idempotent(g, httpguard.Header("User"), time.Hour), httpguard.New(g, httpguard.Header("User"))
+				route := once(lock(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					scripted(script)(w, r)
+					time.Sleep(1900 * time.Millisecond)
+				})))
+				withoutUnwrap := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					route.ServeHTTP(struct{ http.ResponseWriter }{w}, r)
+				})
+				shutDownSoon(g, time.Second)
+				answers(t, httpguard.Track(g)(withoutUnwrap), payment(), 200)
+				other, _ := s.replica(ok)
+				answers(t, other, payment(), 200)
 			})
 		})
 	}

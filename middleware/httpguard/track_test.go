@@ -65,7 +65,12 @@ func TestTrackAnswersOnlyForAHandlerThatTheGuardHasCutShort(t *testing.T) {
 		answers(t, cancelled("outlive 201"), payment(), 201)
 		answers(t, cancelled("outlive 200"), payment(), 500)
 		assert.Equal(t, "half", answers(t, cancelled("outlive 200 write"), payment(), 200).Body.String())
-		assert.PanicsWithValue(t, http.ErrAbortHandler, func() { cancelled("200 write outlive").ServeHTTP(httptest.NewRecorder(), payment()) })
+		answers(t, cancelled("outlive write"), payment(), 500)
+		answers(t, cancelled("204 outlive"), payment(), 204)
+		answers(t, cancelled("declare write write outlive"), payment(), 200)
+		for _, script := range []string{"200 write outlive", "201 write outlive", "206 outlive"} {
+			assert.PanicsWithValue(t, http.ErrAbortHandler, func() { cancelled(script).ServeHTTP(httptest.NewRecorder(), payment()) }, script)
+		}
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()

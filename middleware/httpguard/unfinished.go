@@ -11,7 +11,7 @@ import (
 )
 
 // This file decides whether a handler that has returned may have left its work unfinished, and keeps its
-// response from passing for a success.
+// response from passing for a success. The package comment states the rule, under "Unfinished responses".
 
 // unfinishedError stands for such a handler. It matches guard.ErrLost, which tells the function of
 // [Respond] that the handler has run.
@@ -27,15 +27,48 @@ var errShortBody = errors.New("its body is shorter than its Content-Length")
 
 // unfinished returns an error if a handler that has just returned may have been cut short.
 func (w *writer) unfinished() *unfinishedError {
-	outlivedContext := w.provisional && ended(w.ctx) && !w.complete()
-	doubtful := w.status == 0 || w.short() || outlivedContext
-	if w.hijacked || !doubtful {
+	if w.hijacked || !w.doubtful() {
 		return nil
 	}
 	if cause := guard.Cause(w.ctx); cause != nil {
 		return &unfinishedError{cause}
 	}
 	return nil
+}
+
+// doubtful reports whether the response fails to show that its handler has finished.
+func (w *writer) doubtful() bool {
+	switch {
+	case w.short():
+		return true
+	case w.finished.Load():
+		return false
+	case w.status == 0:
+		return true
+	case w.complete():
+		return false
+	case cancelledByGuard(w.ctx):
+		return successWithBody(w.status) && !w.confirmed
+	}
+	return w.provisional && ended(w.ctx)
+}
+
+// unfinishedBehindRouter is unfinished for [Track], which sees a response only after it has passed through a
+// router and its middlewares.
+func (w *writer) unfinishedBehindRouter() *unfinishedError {
+	if !cancelledByGuard(w.ctx) {
+		if ended(w.ctx) { // This has nothing to do with locks, so it is answered as without Track.
+			return nil
+		}
+		return w.unfinished()
+	}
+	empty := !w.sent && w.size == 0
+	ofTimeoutHandler := empty && w.status == http.StatusServiceUnavailable // It answers so for a running handler.
+	ofRouter := empty && w.status == http.StatusOK && !w.finished.Load()   // Routers answer so for a silent one.
+	if ofTimeoutHandler || ofRouter {
+		return &unfinishedError{context.Cause(w.ctx)}
+	}
+	return w.unfinished()
 }
 
 // unstorable is unfinished for a response that would be replayed, which must be whole even if nothing has
@@ -61,6 +94,35 @@ func (w *writer) short() bool {
 
 // complete reports whether the body is provably complete.
 func (w *writer) complete() bool { return w.head || w.size == w.length }
+
+// successWithBody reports whether status is a 2xx that a body may follow.
+func successWithBody(status int) bool {
+	return status/100 == 2 && status != http.StatusNoContent && status != http.StatusResetContent
+}
+
+// cancelledByGuard reports whether ctx has ended because of a shutdown or a lost lock.
+func cancelledByGuard(ctx context.Context) bool { return fromGuard(context.Cause(ctx)) }
+
+func fromGuard(cause error) bool {
+	return errors.Is(cause, guard.ErrLost) || errors.Is(cause, guard.ErrClosed)
+}
+
+// noteFinished tells the middlewares outside that the response in w is that of a handler which has finished.
+// They cannot see that if the request was cancelled since, for example during the release.
+func noteFinished(w http.ResponseWriter, r *http.Request) {
+	if !cancelledByGuard(r.Context()) {
+		return
+	}
+	if outer, ok := unwrapTo[interface{ markFinished() }](w); ok {
+		outer.markFinished()
+	}
+	if work, ok := r.Context().Value(begunKey{}).(trackedWork); ok { // Wrappers without Unwrap often hide Track.
+		work.out.markFinished()
+	}
+}
+
+func (w *writer) markFinished()  { w.finished.Store(true) }
+func (c *capture) markFinished() { c.out.markFinished() }
 
 // contentLength returns -1 if h has no valid one.
 func contentLength(h http.Header) int64 {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -34,6 +35,8 @@ type writer struct {
 	ctx         context.Context // of the handler
 	tracked     bool            // It is the writer of Track, which buffers only a response that begins after a cancellation.
 	provisional bool            // The status is an implicit 200 from before ctx ended, so the work may have gone on.
+	confirmed   bool            // The status is that of a WriteHeader after the Guard had cancelled ctx.
+	finished    atomic.Bool     // A middleware inside has seen the handler finish; see noteFinished.
 }
 
 // WriteHeader passes informational statuses on: the final one is still to come.
@@ -41,6 +44,7 @@ func (w *writer) WriteHeader(status int) {
 	informational := status < 200 && status != http.StatusSwitchingProtocols
 	if w.status == 0 && !informational {
 		w.setStatus(status)
+		w.confirmed = cancelledByGuard(w.ctx)
 	}
 	if w.over || informational {
 		w.ResponseWriter.WriteHeader(status)
@@ -203,13 +207,17 @@ func (w *writer) SetReadDeadline(t time.Time) error {
 
 // supports reports whether an http.ResponseController would find the interface T in w.
 func supports[T any](w http.ResponseWriter) bool {
+	_, found := unwrapTo[T](w)
+	return found
+}
+
+// unwrapTo returns the first writer that has the interface T, among w and those that it wraps.
+func unwrapTo[T any](w http.ResponseWriter) (T, bool) {
 	for {
-		if _, ok := w.(T); ok {
-			return true
-		}
-		outer, ok := w.(interface{ Unwrap() http.ResponseWriter })
-		if !ok {
-			return false
+		match, found := w.(T)
+		outer, wraps := w.(interface{ Unwrap() http.ResponseWriter })
+		if found || !wraps {
+			return match, found
 		}
 		w = outer.Unwrap()
 	}

@@ -3,10 +3,14 @@ package ginlock
 
 import (
 	"bufio"
+	"context"
+	"errors"
 	"net"
 	"net/http"
 
 	"github.com/gin-gonic/gin"
+
+	"github.com/holdfast-go/holdfast/guard"
 )
 
 // On makes a middleware for routes of gin from one that httpguard.New, Idempotent or Track returned.
@@ -25,7 +29,7 @@ func On(lock func(http.Handler) http.Handler) gin.HandlerFunc {
 		}()
 		lock(http.HandlerFunc(func(inner http.ResponseWriter, r *http.Request) {
 			entered = true
-			locked := &writer{ResponseWriter: w, locked: inner, size: -1}
+			locked := &writer{ResponseWriter: w, locked: inner, ctx: r.Context(), size: -1}
 			c.Request, c.Writer = r, locked
 			c.Next()
 			if locked.chosen || c.Writer.Status() != http.StatusOK { // The lock has to see a status that has no body.
@@ -40,20 +44,40 @@ func On(lock func(http.Handler) http.Handler) gin.HandlerFunc {
 type writer struct {
 	gin.ResponseWriter
 	locked http.ResponseWriter
-	size   int  // -1 until something was written
-	chosen bool // The handler has set a status.
+	ctx    context.Context // It is that of the handler.
+	size   int             // -1 until something was written
+	chosen bool            // The handler has set a status.
+	late   bool            // It has done so after the Guard had cancelled it.
 }
 
 func (w *writer) WriteHeader(status int) {
-	w.chosen = w.chosen || status > 0 // gin passes -1 for a server-sent event.
+	if status > 0 { // gin passes -1 for a server-sent event.
+		w.chosen, w.late = true, w.cancelled()
+	}
 	w.ResponseWriter.WriteHeader(status)
 }
 
 func (w *writer) WriteHeaderNow() {
-	if w.size < 0 {
-		w.size = 0
+	if w.size >= 0 {
+		return
+	}
+	w.size = 0
+	if !w.outdated() {
 		w.locked.WriteHeader(w.Status())
 	}
+}
+
+func (w *writer) cancelled() bool {
+	cause := context.Cause(w.ctx)
+	return errors.Is(cause, guard.ErrLost) || errors.Is(cause, guard.ErrClosed)
+}
+
+// outdated reports whether the status is a success from before the Guard cancelled the handler. The lock would
+// take a WriteHeader at this point for a sign that the handler has finished.
+func (w *writer) outdated() bool {
+	status := w.Status()
+	knownLength := status == http.StatusNoContent || status == http.StatusResetContent || w.Header().Get("Content-Length") != ""
+	return status/100 == 2 && !knownLength && !w.late && w.cancelled()
 }
 
 // beginBody leaves an implicit 200 to the lock, which does not trust it if the handler is cut short.

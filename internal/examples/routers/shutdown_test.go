@@ -1,0 +1,272 @@
+package routers_test
+
+import (
+	"compress/gzip"
+	"context"
+	"encoding/csv"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gin-gonic/gin"
+	chimiddleware "github.com/go-chi/chi/v5/middleware"
+	"github.com/labstack/echo/v4"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/examples/echolock"
+	"github.com/holdfast-go/holdfast/internal/examples/ginlock"
+	"github.com/holdfast-go/holdfast/middleware/httpguard"
+)
+
+type wrapper = func(http.Handler) http.Handler
+
+const (
+	exportTakes = time.Minute
+	wholeExport = "row 1\nrow 2\n"
+)
+
+// query stands for the slow part of an export, and reports whether it has finished.
+func query(ctx context.Context) bool {
+	select {
+	case <-time.After(exportTakes):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func writeRows(ctx context.Context, w io.Writer) {
+	io.WriteString(w, "row 1\n")
+	if query(ctx) {
+		io.WriteString(w, "row 2\n")
+	}
+}
+
+func export(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Type", "text/plain")
+	writeRows(r.Context(), w)
+}
+
+func exportBuffered(w http.ResponseWriter, r *http.Request) {
+	rows := csv.NewWriter(w)
+	defer rows.Flush()
+	rows.Write([]string{"row 1"})
+	if query(r.Context()) {
+		rows.Write([]string{"row 2"})
+	}
+}
+
+func behindEcho(adapter echo.MiddlewareFunc, h echo.HandlerFunc) http.Handler {
+	router := echo.New()
+	router.POST("/", h, adapter)
+	return router
+}
+
+func behindGin(lock wrapper, h gin.HandlerFunc) http.Handler {
+	router := gin.New()
+	router.POST("/", ginlock.On(lock), h)
+	return router
+}
+
+// exports are common kinds of handler that return in silence when they are cancelled. Those that choose a
+// status use the given one.
+var exports = map[string]struct {
+	statuses []int
+	route    func(lock wrapper, status int) http.Handler
+}{
+	"WriteHeader first": {[]int{200, 201, 206}, func(lock wrapper, status int) http.Handler {
+		return lock(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.WriteHeader(status)
+			export(w, r)
+		}))
+	}},
+	"a deferred Flush": {[]int{200}, func(lock wrapper, _ int) http.Handler { return lock(http.HandlerFunc(exportBuffered)) }},
+	"chi's Compress": {[]int{200}, func(lock wrapper, _ int) http.Handler {
+		return lock(chimiddleware.Compress(gzip.BestSpeed)(http.HandlerFunc(export)))
+	}},
+	"a deferred Flush with Compress outside": {[]int{200}, func(lock wrapper, _ int) http.Handler {
+		return chimiddleware.Compress(gzip.BestSpeed)(lock(http.HandlerFunc(exportBuffered)))
+	}},
+	"chi's WrapResponseWriter": {[]int{200}, func(lock wrapper, _ int) http.Handler {
+		return lock(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			export(chimiddleware.NewWrapResponseWriter(w, r.ProtoMajor), r)
+		}))
+	}},
+	"silence behind gzip": {[]int{200}, func(lock wrapper, _ int) http.Handler {
+		return lock(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Encoding", "gzip")
+			compressed := gzip.NewWriter(w)
+			defer compressed.Close()
+			if query(r.Context()) {
+				io.WriteString(compressed, wholeExport)
+			}
+		}))
+	}},
+	// Like older copies of echolock, WrapMiddleware lets echo call WriteHeader for the handler.
+	"echo's plain response": {[]int{200}, func(lock wrapper, _ int) http.Handler {
+		return behindEcho(echo.WrapMiddleware(lock), echo.WrapHandler(http.HandlerFunc(export)))
+	}},
+	"echo's Stream": {[]int{200, 201}, func(lock wrapper, status int) http.Handler {
+		return behindEcho(echolock.On(lock), func(c echo.Context) error {
+			ctx := c.Request().Context()
+			rows, sink := io.Pipe()
+			go func() {
+				writeRows(ctx, sink)
+				sink.CloseWithError(ctx.Err())
+			}()
+			return c.Stream(status, "text/plain", rows)
+		})
+	}},
+	"gin's Status and a deferred Flush": {[]int{200, 201}, func(lock wrapper, status int) http.Handler {
+		return behindGin(lock, func(c *gin.Context) {
+			c.Status(status)
+			exportBuffered(c.Writer, c.Request)
+		})
+	}},
+	"gin's Status and silence": {[]int{200, 201}, func(lock wrapper, status int) http.Handler {
+		return behindGin(lock, func(c *gin.Context) {
+			c.Status(status)
+			if query(c.Request.Context()) {
+				c.Writer.WriteString(wholeExport)
+			}
+		})
+	}},
+}
+
+// guarding is one way to use the middlewares.
+type guarding struct{ track, idempotent, lock bool }
+
+var guardings = map[string]guarding{
+	"New":        {lock: true},
+	"Idempotent": {idempotent: true},
+	"Track":      {track: true},
+	"all three":  {track: true, idempotent: true, lock: true},
+}
+
+func (g guarding) with(locks *guard.Guard) wrapper {
+	return func(h http.Handler) http.Handler {
+		if g.lock {
+			h = httpguard.New(locks, httpguard.Header("User"))(h)
+		}
+		if g.idempotent {
+			h = httpguard.Idempotent(locks, httpguard.Header("User"), time.Hour)(h)
+		}
+		if g.track {
+			h = httpguard.Track(locks)(h)
+		}
+		return h
+	}
+}
+
+// received is what a client has got. It is zero if the response has broken off.
+type received struct {
+	status   int
+	body     string
+	replayed bool
+}
+
+// postDuringShutdown sends a request to a new replica, which begins to shut down a second later.
+func (g guarding) postDuringShutdown(t *testing.T, store guard.Store, drain time.Duration, route func(wrapper) http.Handler) received {
+	locks, err := guard.New(store)
+	require.NoError(t, err)
+	port, server := bufconn.Listen(4<<10), &http.Server{Handler: route(g.with(locks))}
+	go server.Serve(port)
+	stopped := make(chan error)
+	defer func() { <-stopped }()
+	time.AfterFunc(time.Second, func() {
+		ctx, cancel := context.WithTimeout(t.Context(), drain)
+		defer cancel()
+		stopped <- locks.ShutdownWith(ctx, server.Shutdown)
+	})
+
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://replica/", http.NoBody)
+	require.NoError(t, err)
+	request.Header = http.Header{"User": {"ann"}, "Idempotency-Key": {"k"}}
+	client := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return port.DialContext(ctx) }}
+	response, err := client.RoundTrip(request)
+	if err != nil {
+		return received{}
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		return received{}
+	}
+	return received{response.StatusCode, string(body), response.Header.Get("Idempotent-Replayed") != ""}
+}
+
+func eachExport(t *testing.T, check func(t *testing.T, g guarding, status int, post func(drain time.Duration) received)) {
+	gin.SetMode(gin.ReleaseMode)
+	for kind, e := range exports {
+		for _, status := range e.statuses {
+			for name, g := range guardings {
+				t.Run(kind+"/"+strconv.Itoa(status)+"/"+name, func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
+						store := memstore.New()
+						check(t, g, status, func(drain time.Duration) received {
+							return g.postDuringShutdown(t, store, drain, func(lock wrapper) http.Handler { return e.route(lock, status) })
+						})
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestAnExportThatShutdownCutsIsNeitherAnsweredNorStored(t *testing.T) {
+	eachExport(t, func(t *testing.T, g guarding, _ int, post func(time.Duration) received) {
+		answers := []received{post(exportTakes / 2)}
+		if g == guardings["Track"] && answers[0] == (received{}) { // Track buffers nothing, so it may have to abort.
+			return
+		}
+		if g.idempotent {
+			answers = append(answers, post(2*exportTakes))
+		}
+		for _, got := range answers {
+			assert.Equal(t, http.StatusInternalServerError, got.status)
+			assert.Contains(t, got.body, `"code":"lost"`)
+			assert.NotContains(t, got.body, "row")
+		}
+	})
+}
+
+func TestAnExportThatFinishesWithinTheDrainKeepsItsAnswer(t *testing.T) {
+	eachExport(t, func(t *testing.T, g guarding, status int, post func(time.Duration) received) {
+		assert.Equal(t, received{status, wholeExport, false}, post(exportTakes))
+		assert.Equal(t, received{status, wholeExport, g.idempotent}, post(exportTakes))
+	})
+}
+
+func TestGinKeepsTheAnswerOfACancelledHandlerThatHasProvablyFinished(t *testing.T) {
+	for want, handler := range map[received]gin.HandlerFunc{
+		{status: 200, body: "late"}: func(c *gin.Context) {
+			query(c.Request.Context())
+			c.String(http.StatusOK, "late")
+		},
+		{status: 201, body: "whole"}: func(c *gin.Context) {
+			c.Status(http.StatusCreated)
+			c.Header("Content-Length", "5")
+			query(c.Request.Context())
+			c.Writer.WriteString("whole")
+		},
+		{status: 204}: func(c *gin.Context) {
+			c.Status(http.StatusNoContent)
+			query(c.Request.Context())
+		},
+	} {
+		for name, g := range guardings {
+			synctest.Test(t, func(t *testing.T) {
+				got := g.postDuringShutdown(t, memstore.New(), time.Second, func(lock wrapper) http.Handler { return behindGin(lock, handler) })
+				assert.Equal(t, want, got, name)
+			})
+		}
+	}
+}
