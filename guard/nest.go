@@ -179,7 +179,9 @@ func (c *call) noteTrouble(err error) {
 // noteGrant tells the work around c that c has its lock.
 func (c *call) noteGrant() {
 	c.outer.clearOutage(c.guard.keyOf("", c.name), c.began, c)
-	if c.plan.group == nil { // The work of a group begins only once it has all its locks.
+	// The work of a group begins only once it has all its locks. Filling a cache is no progress, since a
+	// request that is sent again finds the result.
+	if c.plan.group == nil && !c.plan.caches {
 		c.noteProgress()
 	}
 }

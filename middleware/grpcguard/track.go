@@ -21,7 +21,7 @@ import (
 // A call that arrives once the Guard accepts no new work gets UNAVAILABLE, for any method. If the shutdown
 // runs out of time it cancels the call's context. An error without a status becomes INTERNAL after that, or
 // after a lock of the handler was lost or unreachable. So does a [Status] that says that the call did not
-// run, once the handler has acquired a lock.
+// run, once the handler has acquired a lock other than that of guard.Remember.
 //
 // TrackUnary panics if locks is nil or has an option that is out of range.
 func TrackUnary(locks *guard.Guard) grpc.UnaryServerInterceptor {

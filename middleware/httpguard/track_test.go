@@ -54,6 +54,29 @@ func TestATrackedRequestIsNotProcessedOnlyBeforeItsFirstLock(t *testing.T) {
 	})
 }
 
+func TestFillingACacheIsNoProgressUnlessThatTakesALock(t *testing.T) {
+	for locksInside, want := range map[bool]int{false: 409, true: 500} {
+		withService(t, 0, func(t *testing.T, _ *service) {
+			g, idle := inMemory(t, guard.NoWait()), func(context.Context) error { return nil }
+			lock, err := guard.Acquire(t.Context(), g.Name("taken"))
+			require.NoError(t, err)
+			defer lock.Release()
+			route := httpguard.Track(g)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				_, err := guard.Remember(r.Context(), g.Name("keys"), time.Minute, func(ctx context.Context) (int, error) {
+					if locksInside {
+						return 1, guard.Do(ctx, g.Name("free"), idle)
+					}
+					return 1, nil
+				})
+				assert.NoError(t, err)
+				httpguard.Error(w, r, guard.Do(r.Context(), g.Name("taken"), idle))
+			}))
+			answers(t, route, payment(), want)
+			answers(t, route, payment(), 409)
+		})
+	}
+}
+
 func TestTrackAnswersOnlyForAHandlerThatTheGuardHasCutShort(t *testing.T) {
 	withService(t, 0, func(t *testing.T, _ *service) {
 		cancelled := func(script string) http.Handler {
