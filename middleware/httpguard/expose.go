@@ -12,8 +12,7 @@ const (
 // expose returns w with the optional interfaces that the original has: code that asserts
 // one must not be disappointed later, nor miss it. A type either has a method or not, so
 // there is one type for each set that is in use. A writer with another set gets the first
-// one that is part of it; an http.ResponseController finds the rest. io.ReaderFrom is left out:
-// it would write past what writer keeps back.
+// one that is part of it; an http.ResponseController finds the rest.
 func (w *writer) expose() http.ResponseWriter {
 	has := 0
 	f, h := flusher{w}, hijacker{w}

@@ -3,6 +3,7 @@ package httpguard
 import (
 	"bufio"
 	"context"
+	"io"
 	"maps"
 	"net"
 	"net/http"
@@ -14,6 +15,8 @@ import (
 const (
 	draftMost = 64 << 10 // a response up to this size is sent as a whole
 	endMost   = 512      // of a larger one this much is kept back: what a decoder needs to be done with it
+
+	sniffLength = 512 // http.DetectContentType looks at this much of a body.
 )
 
 // writer keeps a response back until the lock was released: a client that has all of it takes it
@@ -94,6 +97,27 @@ func (w *writer) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 	return len(p), w.pass(p)
+}
+
+// ReadFrom leaves the copying to the original writer, which may use sendfile, unless the response is held back.
+func (w *writer) ReadFrom(src io.Reader) (int64, error) {
+	onlyWrite := struct{ io.Writer }{w}
+	original, ok := w.ResponseWriter.(io.ReaderFrom)
+	if !ok || !w.over {
+		return io.Copy(onlyWrite, src)
+	}
+	if w.status != 0 {
+		n, err := original.ReadFrom(src)
+		w.size += n
+		return n, err
+	}
+	// The first bytes set the implicit status, and a source that fails at once must leave it open.
+	first, err := io.Copy(onlyWrite, io.LimitReader(src, sniffLength))
+	if err != nil || first < sniffLength {
+		return first, err
+	}
+	rest, err := w.ReadFrom(src)
+	return first + rest, err
 }
 
 func hasBody(status int) bool {
