@@ -26,12 +26,34 @@ func ReadAhead(limit int64) Option {
 const received = 1 << 20
 
 // buffered is a body that has been read to its end.
-type buffered struct{ *bytes.Reader }
+type buffered struct {
+	bytes.Reader
+	data []byte
+}
 
-func (buffered) Close() error { return nil }
+func newBuffered(data []byte) *buffered { return &buffered{*bytes.NewReader(data), data} }
+
+func (*buffered) Close() error { return nil }
+
+// rewound returns body from its start if all of it is in memory, and otherwise as it is.
+func rewound(body io.ReadCloser) io.ReadCloser {
+	if b, ok := body.(*buffered); ok {
+		return newBuffered(b.data)
+	}
+	return body
+}
+
+// brokenBody returns head and then err, so that the part of a body that has arrived does not pass for the whole.
+func brokenBody(head []byte, err error) io.ReadCloser {
+	return io.NopCloser(io.MultiReader(bytes.NewReader(head), failingReader{err}))
+}
+
+type failingReader struct{ err error }
+
+func (r failingReader) Read([]byte) (int, error) { return 0, r.err }
 
 // readAhead returns the body for the handler, of which up to limit bytes are in memory, and
-// whether the handler will have to wait for the rest.
+// whether the handler will have to wait for the rest. With an error it returns a [brokenBody].
 func readAhead(r *http.Request, limit int64) (body io.ReadCloser, more bool, err error) {
 	if r.Body == nil || r.Body == http.NoBody {
 		return r.Body, false, nil
@@ -46,10 +68,10 @@ func readAhead(r *http.Request, limit int64) (body io.ReadCloser, more bool, err
 	_, err = in.ReadFrom(io.LimitReader(r.Body, limit+1))
 	head := in.Bytes()
 	if err != nil {
-		return nil, false, unreadable(r, err)
+		return brokenBody(head, err), false, unreadable(r, err)
 	}
 	if int64(len(head)) <= limit {
-		return buffered{bytes.NewReader(head)}, false, nil
+		return newBuffered(head), false, nil
 	}
 	return struct {
 		io.Reader

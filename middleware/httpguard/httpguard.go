@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"net/http"
 	"sync"
 	"time"
@@ -36,6 +35,10 @@ func MaxWait(d time.Duration) Option {
 // the request's context. If it matches guard.ErrLost the handler has run,
 // otherwise it has not and will not. [Idempotent] also passes [ErrKeyReused] and
 // [ErrNotReplayable]. It panics if f is nil.
+//
+// f can read the request's whole body. There are two exceptions: a body that was not read ahead in full
+// lacks what the handler has consumed, and one that the middleware could not read ends with that error.
+// To run the handler in spite of an outage, f calls [ServeUnlocked].
 func Respond(f func(w http.ResponseWriter, r *http.Request, err error)) Option {
 	if f == nil {
 		panic("httpguard: Respond: the function is nil")
@@ -51,7 +54,7 @@ func Respond(f func(w http.ResponseWriter, r *http.Request, err error)) Option {
 // handler is nil, or if locks has an option that is out of range.
 //
 // The handler's ResponseWriter is a wrapper that keeps the end of the response back until the
-// lock is released. It has Unwrap and, if the original has them, [http.Flusher], [http.Hijacker],
+// lock is released. It has Unwrap, ReadFrom and, if the original has them, [http.Flusher], [http.Hijacker],
 // [http.Pusher] and CloseNotify. Panics of the handler propagate after the lock is released.
 //
 // The middleware and its handlers are safe for concurrent use if key is.
@@ -104,52 +107,24 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		m.next.ServeHTTP(w, r)
 		return
 	}
-	var body io.ReadCloser
-	var more bool
+	body, more := r.Body, false
 	if err == nil {
 		body, more, err = readAhead(r, m.ahead)
 	}
 	if err != nil {
-		m.refuse(w, r, err)
+		m.refuse(w, r, body, err)
 		return
 	}
-	_, read := body.(buffered)
-	out := &writer{ResponseWriter: w, head: r.Method == http.MethodHead, read: read}
-	before := maps.Clone(w.Header())
-	var ran, ended, aborted bool
-	var unfinished *unfinishedError
-	err = guard.Do(r.Context(), name.Wait(m.patience(r.Context(), began, more)), func(ctx context.Context) error {
-		ran, out.ctx = true, ctx
-		inner := r.WithContext(context.WithValue(ctx, begunKey{}, true))
-		inner.Body = body
-		defer handBack(r, inner)
-		defer func() {
-			if !ended { // by a panic: whoever recovers from it finds what the handler has written
-				out.end()
-			}
-		}()
-		aborted = m.run(out.expose(), inner)
-		ended = true
-		if unfinished = out.unfinished(); unfinished != nil {
-			return unfinished.cause // Work around the route must not take a deadline for a lost lock.
-		}
-		return nil
-	})
-	if unfinished != nil {
-		err = &unfinishedError{err}
-	}
+	x := m.newExchange(w, r, body)
+	err = guard.Do(r.Context(), name.Wait(m.patience(r.Context(), began, more)), x.run)
 	switch {
-	case aborted:
-		out.breakOff()
-	case err == nil:
-		out.end()
-		noteFinished(w, r)
-	case !ran:
-		m.refuse(w, r, err)
-	case out.hijacked, out.status >= http.StatusInternalServerError: // which promises nothing
-		out.end()
+	case x.ran:
+		x.answer(err)
+	case refusedByOutage(err):
+		f := &fallback{route: m, name: name, body: body}
+		f.offer(w, r, err)
 	default:
-		m.retract(out, r, before, err)
+		m.refuse(w, r, body, err)
 	}
 }
 
@@ -206,7 +181,7 @@ func (m *route) patience(ctx context.Context, began time.Time, reads bool) time.
 // still there, and sends it again if it is told to. net/http gives no cause for a client that left.
 var errStopped = errors.New("httpguard: the server stopped the request")
 
-func (m *route) refuse(w http.ResponseWriter, r *http.Request, err error) {
+func (m *route) refuse(w http.ResponseWriter, r *http.Request, body io.ReadCloser, err error) {
 	//nolint:errorlint // the cause that signal.NotifyContext gives matches Canceled too
 	if cause := context.Cause(r.Context()); errors.Is(err, context.Canceled) && cause != nil && cause != context.Canceled {
 		err = fmt.Errorf("%w: %w", errStopped, notProcessed(err))
@@ -214,10 +189,19 @@ func (m *route) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if errors.Is(err, guard.ErrInvalid) {
 		m.mistake.Do(func() { slog.Error("httpguard: a route cannot be locked", "class", m.locks.Label(), "error", err) })
 	}
+	ctx := r.Context()
 	if begun(r) { // by a middleware around this one: its handler is what did not run
-		r = r.WithContext(context.WithValue(r.Context(), begunKey{}, false))
+		ctx = context.WithValue(ctx, begunKey{}, false)
 	}
-	m.respond(w, r, err)
+	m.callRespond(ctx, w, r, body, err)
+}
+
+// callRespond gives the function of [Respond] a copy of r with ctx and body.
+func (m *route) callRespond(ctx context.Context, w http.ResponseWriter, r *http.Request, body io.ReadCloser, err error) {
+	inner := r.WithContext(ctx)
+	inner.Body = rewound(body)
+	defer handBack(r, inner)
+	m.respond(w, inner, err)
 }
 
 // handBack copies what others expect in the request that they passed in: the

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"sync/atomic"
@@ -89,16 +90,12 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		m.next.ServeHTTP(w, r)
 		return
 	}
-	var body []byte
+	request, body := "", r.Body
 	if err == nil {
-		body, err = readBody(w, r, m.ahead)
-	}
-	var request string
-	if err == nil {
-		request, err = fingerprint(r, body)
+		request, body, err = readRequest(w, r, m.ahead)
 	}
 	if err != nil {
-		m.refuse(w, r, err)
+		m.refuse(w, r, body, err)
 		return
 	}
 	c := newClaim(r.Context(), name, m.keep, request)
@@ -107,7 +104,7 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if errors.Is(err, guard.ErrUnsupported) { // No observer sees a failed read, and the error names the remedy.
 			m.mistake.Do(func() { slog.Error("httpguard: responses cannot be stored", "class", m.locks.Label(), "error", err) })
 		}
-		m.refuse(w, r, err)
+		m.refuse(w, r, body, err)
 	case earlier != nil:
 		earlier.replay(w)
 		noteFinished(w, r)
@@ -118,12 +115,12 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // serveFirst runs the handler. It stores the outcome before the client sees it, so that an
 // immediate repeat is replayed and not refused.
-func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body []byte, c *claim) {
+func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.ReadCloser, c *claim) {
 	// The handler is tracked apart from the claim, whose own lock may be lost without harm to it.
 	work, done, err := m.locks.Track(c.ctx)
 	if err != nil {
 		c.finish(nil)
-		m.refuse(w, r, err)
+		m.refuse(w, r, body, err)
 		return
 	}
 	defer done()
@@ -131,13 +128,13 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body []b
 	defer cancel()
 	if cause := guard.Cause(ctx); cause != nil { // The handler could only fail, and that failure would be replayed.
 		c.finish(nil)
-		m.refuse(w, r, notProcessed(cause))
+		m.refuse(w, r, body, notProcessed(cause))
 		return
 	}
 	var lost atomic.Bool
 	ctx = context.WithValue(context.WithValue(ctx, claimedKey{name: c.name.String()}, true), lostKey{}, &lost)
 	inner := r.WithContext(context.WithValue(ctx, begunKey{}, true))
-	inner.Body = bodyOf(body)
+	inner.Body = body
 	defer handBack(r, inner)
 
 	out, returned := newCapture(ctx, w), false
@@ -158,7 +155,7 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body []b
 	switch {
 	case unknown != nil:
 		c.finish(c.record(stateUnknown))
-		m.retract(&out.out, r, out.before, unknown)
+		m.retract(&out.out, r, body, out.before, unknown)
 		return
 	case free:
 		c.finish(nil)

@@ -1,7 +1,6 @@
 package httpguard
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
@@ -123,20 +122,22 @@ func digest(parts []string, last []byte) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-func readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
-	if r.Body == nil {
-		return nil, nil
+// readRequest returns the fingerprint of r, and a body to replace the one that it has read, also with an error.
+func readRequest(w http.ResponseWriter, r *http.Request, limit int64) (request string, body io.ReadCloser, err error) {
+	var data []byte
+	if r.Body != nil {
+		data, err = io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if err != nil {
-		return nil, unreadable(r, err)
+		return "", brokenBody(data, err), unreadable(r, err)
 	}
-	return body, nil
+	request, err = fingerprint(r, data)
+	return request, bodyOf(data), err
 }
 
 func bodyOf(data []byte) io.ReadCloser {
 	if len(data) == 0 {
 		return http.NoBody
 	}
-	return io.NopCloser(bytes.NewReader(data))
+	return newBuffered(data)
 }

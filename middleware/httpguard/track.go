@@ -17,13 +17,14 @@ import (
 // gets from a handler that is cut short by that, or by a lock that was lost or unreachable.
 //
 // Once any work of the request has begun under a lock, [Error] answers 500 in place of 409 and 503, which
-// say that the request was not processed.
+// say that the request was not processed. Filling the cache of guard.Remember does not count as such work.
 //
 // A handler that never ends by itself, such as that of a WebSocket, holds up the shutdown until its
 // deadline. Let it return when the channel of guard.Name.Closed is closed, or leave its route untracked.
 //
-// Only a cancelled request's response is buffered. The ResponseWriter has the same methods as under New, so
-// it is no io.ReaderFrom. Of the options only [Respond] applies. Track panics as New does.
+// Only a cancelled request's response is buffered. The ResponseWriter has the same methods as under New, and
+// its ReadFrom reaches that of the server, so a download can use sendfile. Of the options only [Respond]
+// applies. Track panics as New does.
 func Track(locks *guard.Guard, opts ...Option) func(http.Handler) http.Handler {
 	if locks == nil {
 		panic("httpguard: Track: the guard is nil")
@@ -37,7 +38,7 @@ type tracker struct{ *route }
 func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, done, err := m.locks.Track(r.Context())
 	if err != nil {
-		m.refuse(w, r, err)
+		m.refuse(w, r, r.Body, err)
 		return
 	}
 	defer done()
@@ -50,7 +51,7 @@ func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	before := maps.Clone(w.Header())
 	m.next.ServeHTTP(out.expose(), inner)
 	if err := out.unfinishedBehindRouter(); err != nil {
-		m.retract(out, r, before, err)
+		m.retract(out, r, r.Body, before, err)
 		return
 	}
 	out.end()

@@ -3,6 +3,7 @@ package httpguard
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"strconv"
 	"time"
@@ -149,13 +150,13 @@ func clientLeft(r *http.Request, err error) bool {
 }
 
 // retract answers with err in place of the handler, or aborts a response that the client has begun to
-// receive. before is the header as the handler found it.
-func (m *route) retract(out *writer, r *http.Request, before http.Header, err error) {
+// receive. body is that of the request, and before is the header as the handler found it.
+func (m *route) retract(out *writer, r *http.Request, body io.ReadCloser, before http.Header, err error) {
 	switch w := out.ResponseWriter; {
 	case !out.sent:
 		replace(w.Header(), before)
 		noteLost(r)
-		m.respond(w, r, err)
+		m.callRespond(r.Context(), w, r, body, err)
 		out.ResponseWriter, out.over = answered{}, true
 	case clientLeft(r, err): // Streams and downloads often end so, and a recovery outside would log each panic.
 		out.stopWrites()

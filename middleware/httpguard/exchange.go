@@ -1,0 +1,67 @@
+package httpguard
+
+import (
+	"context"
+	"io"
+	"maps"
+	"net/http"
+)
+
+// exchange is one run of a handler under [New], whose response is held back until its outcome is known.
+type exchange struct {
+	route   *route
+	request *http.Request
+	body    io.ReadCloser // It replaces that of the request, which may have been read ahead.
+	before  http.Header   // It is the header as the handler found it.
+	out     writer
+
+	ran, aborted bool
+	unfinished   *unfinishedError
+}
+
+func (m *route) newExchange(w http.ResponseWriter, r *http.Request, body io.ReadCloser) *exchange {
+	_, read := body.(*buffered)
+	return &exchange{
+		route: m, request: r, body: body, before: maps.Clone(w.Header()),
+		out: writer{ResponseWriter: w, head: r.Method == http.MethodHead, read: read},
+	}
+}
+
+// run calls the handler, and returns an error if that has left its response unfinished.
+func (x *exchange) run(ctx context.Context) error {
+	x.ran, x.out.ctx = true, ctx
+	inner := x.request.WithContext(context.WithValue(ctx, begunKey{}, true))
+	inner.Body = x.body
+	defer handBack(x.request, inner)
+	returned := false
+	defer func() {
+		if !returned { // Whoever recovers from the panic finds what the handler has written.
+			x.out.end()
+		}
+	}()
+	x.aborted = x.route.run(x.out.expose(), inner)
+	returned = true
+	x.unfinished = x.out.unfinished()
+	if x.unfinished != nil {
+		return x.unfinished.cause // Work around the route must not take a deadline for a lost lock.
+	}
+	return nil
+}
+
+// answer sends or retracts the response of a handler that has run. err is what the lock has made of run's error.
+func (x *exchange) answer(err error) {
+	if x.unfinished != nil {
+		err = &unfinishedError{err}
+	}
+	switch out := &x.out; {
+	case x.aborted:
+		out.breakOff()
+	case err == nil:
+		out.end()
+		noteFinished(out.ResponseWriter, x.request)
+	case out.hijacked, out.status >= http.StatusInternalServerError: // Such a status promises nothing.
+		out.end()
+	default:
+		x.route.retract(out, x.request, x.body, x.before, err)
+	}
+}

@@ -1,0 +1,66 @@
+package httpguard
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/scope"
+)
+
+// ServeUnlocked runs the handler of a route without its lock, because the store is unavailable. Call it from
+// the [Respond] function of [New], with that function's arguments. It gives up mutual exclusion: the handler
+// gets no fencing token, and may run beside any number of others, including one that holds the lock.
+//
+// The handler runs only if err matches guard.ErrUnavailable and not guard.ErrLost, the request's context has not
+// ended, and the handler has not run yet. Otherwise, and under [Idempotent] or [Track], ServeUnlocked calls [Error].
+//
+// Unlike a direct call of the handler, it keeps the other rules of New. A shutdown waits for the handler, Error
+// does not claim that the request was not processed, and an unfinished response is replaced. For that the
+// Respond function is called a second time, with an error that matches guard.ErrLost.
+func ServeUnlocked(w http.ResponseWriter, r *http.Request, err error) {
+	f, offered := r.Context().Value(fallbackKey{}).(*fallback)
+	mayRun := offered && !f.used && !ended(r.Context())
+	if !mayRun || !refusedByOutage(err) {
+		Error(w, r, err)
+		return
+	}
+	f.used = true
+	f.serve(w, r)
+}
+
+func refusedByOutage(err error) bool {
+	return errors.Is(err, guard.ErrUnavailable) && !errors.Is(err, guard.ErrLost)
+}
+
+type fallbackKey struct{ scope.Key }
+
+// fallback is what [ServeUnlocked] needs to know of a request that did not get its lock.
+type fallback struct {
+	route *route
+	name  guard.Name
+	body  io.ReadCloser
+	used  bool
+}
+
+// offer refuses the request with err, unless the Respond function calls ServeUnlocked.
+func (f *fallback) offer(w http.ResponseWriter, r *http.Request, err error) {
+	inner := r.WithContext(context.WithValue(r.Context(), fallbackKey{}, f))
+	defer handBack(r, inner)
+	f.route.refuse(w, inner, f.body, err)
+}
+
+func (f *fallback) serve(w http.ResponseWriter, r *http.Request) {
+	ctx, done, err := f.route.locks.Track(r.Context())
+	if err != nil {
+		f.route.refuse(w, r, f.body, err)
+		return
+	}
+	defer done()
+	// The outage no longer keeps the work around the route from finishing. ErrHeld clears that and nothing else.
+	guard.ReportEnd(r.Context(), f.name, guard.ErrHeld)
+	x := f.route.newExchange(w, r, rewound(f.body))
+	x.answer(x.run(ctx))
+}
