@@ -179,10 +179,13 @@ func (c *call) status(span trace.Span, out guard.Outcome) {
 	if kind == "" {
 		return
 	}
+	span.SetAttributes(errorTypeKey.String(kind))
+	if kind == typeClosed { // Every deploy ends the waits of standbys.
+		return
+	}
 	text := ""
 	if out.Err != nil && !c.o.hideNames {
 		text = out.Err.Error()
 	}
-	span.SetAttributes(errorTypeKey.String(kind))
 	span.SetStatus(codes.Error, text)
 }

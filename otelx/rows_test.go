@@ -297,8 +297,8 @@ func TestEverySituationHasItsSpansAndMetrics(t *testing.T) {
 				require.ErrorIs(t, guard.Do(t.Context(), s.name(), nothing), guard.ErrClosed)
 			},
 			spans: []string{
-				"wait order Error outcome=failed error.type=closed -> " + rivalSpan,
-				"lock order Error outcome=failed attempts=1 error.type=closed",
+				"wait order Unset outcome=failed error.type=closed -> " + rivalSpan,
+				"lock order Unset outcome=failed attempts=1 error.type=closed",
 			},
 			metrics: []string{"acquire.duration outcome=failed error.type=closed n=1 sum=1s"},
 		},
