@@ -31,8 +31,12 @@ func All(ctx context.Context, names []Name, fn func(context.Context) error) erro
 	}
 	for began := time.Now(); ; {
 		ran, err := runUnder(ctx, names, fn)
+		if ran {
+			return err
+		}
+		err = notBegun(names[0].name, err)
 		lost, _ := errors.AsType[*LostError](err)
-		if ran || ctx.Err() != nil || !errors.Is(err, ErrLost) || lost != nil && lost.Reason == LostMaxHold {
+		if ctx.Err() != nil || !errors.Is(err, ErrLost) || lost != nil && lost.Reason == LostMaxHold {
 			return err
 		}
 		// A lock was lost while All waited for the others. No work is lost, so it starts over unless

@@ -41,11 +41,14 @@ func (g *Guard) Close(ctx context.Context) error {
 // A program with an HTTP or gRPC server calls [Guard.ShutdownWith] instead.
 //
 // If ctx ends first, Shutdown cancels the work with a [*LostError] of reason shutdown, which matches
-// both [ErrLost] and ErrClosed, and refuses all calls. Each lock is released as soon as its work has
-// returned. Shutdown waits for that for 2 s, or three round trips if that is longer, so leave this
-// much time before the process is killed. Work that ignores its context never loses its lock to a
-// release: renewal stops, and the name is free after one TTL at the latest. The error then matches
-// ctx's cause and lists the names. Cancelled work that returns nil while its lease stands has succeeded.
+// both [ErrLost] and ErrClosed. It then refuses all calls, with an error that matches ErrClosed and not
+// ErrLost. Each lock is released as soon as its work has returned. Shutdown waits for that for 2 s, or three
+// round trips if that is longer, so leave this much time before the process is killed. Work that ignores its
+// context never loses its lock to a release: renewal stops, and the name is free after one TTL at the latest.
+// Cancelled work that returns nil while its lease stands has succeeded.
+//
+// After a cancellation the error matches ctx's cause. It lists up to ten of the locks concerned, and up to ten
+// routes and methods of requests under httpguard or grpcguard. A route whose pattern is unknown appears as its path.
 //
 // Shutdown may be called again, and before or after Close. Do not call it from work under g, which
 // it would wait for.
@@ -58,20 +61,9 @@ func (g *Guard) Shutdown(ctx context.Context) error {
 		defer stop()
 		idle = g.awaitIdle(grace)
 	}
-	var notes []string
-	if len(cancelled) > 0 {
-		notes = append(notes, "cancelled the work under "+listNames(cancelled))
-	}
 	running, pending := g.stopRenewing()
-	if len(running) > 0 {
-		notes = append(notes, "work goes on under "+listNames(running)+", which may stay taken for their TTL")
-	}
-	if len(pending) > 0 {
-		notes = append(notes, listNames(pending)+" are not released yet, and may stay taken for their TTL")
-	}
-	if !idle && len(running)+len(pending) == 0 {
-		notes = append(notes, "the last releases are not confirmed, so their names may stay taken for their TTL")
-	}
+	report := shutdownReport{cancelled: cancelled, running: running, pending: pending, idle: idle}
+	notes := report.notes()
 	if notes == nil {
 		return g.leftError("shutdown")
 	}
@@ -168,9 +160,9 @@ func (g *core) awaitIdle(ctx context.Context) bool {
 	}
 }
 
-// cancelWork seals the Guard, cancels the work that still runs, and returns the names that it holds.
+// cancelWork seals the Guard, cancels the work that still runs, and returns that work.
 // The leases stand until the work returns, so that it can still save how it has ended.
-func (g *core) cancelWork() (names []string) {
+func (g *core) cancelWork() (cancelled workList) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.refuseLocked(hurrying)
@@ -180,14 +172,14 @@ func (g *core) cancelWork() (names []string) {
 		}
 		c.aborted = cmp.Or(c.aborted, &LostError{Name: c.name, Token: c.token(), Reason: LostShutdown})
 		c.cancel(c.aborted)
-		names = append(names, c.name)
+		cancelled.add(c)
 	}
-	return names
+	return cancelled
 }
 
-// stopRenewing lets all leases expire. It returns the names of the work that still runs, and of the
+// stopRenewing lets all leases expire. It returns the work that still runs, and the names of the
 // releases that are not confirmed.
-func (g *core) stopRenewing() (running, pending []string) {
+func (g *core) stopRenewing() (running workList, pending []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.stage = expiring
@@ -195,7 +187,7 @@ func (g *core) stopRenewing() (running, pending []string) {
 		if c.done {
 			pending = append(pending, c.name)
 		} else {
-			running = append(running, c.name)
+			running.add(c)
 		}
 	}
 	for _, u := range g.undos {

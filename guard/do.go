@@ -31,7 +31,7 @@ import (
 //     [Wait], [WaitBy] or a deadline,
 //   - [ErrNested] when ctx already holds the name, [ErrClosed] after Close or Shutdown,
 //     [ErrInvalid] for a bad name, [ErrUnsupported] for an unfit server,
-//   - ctx's cause, when ctx ended.
+//   - ctx's cause, when ctx ended. If Shutdown has cancelled ctx, it matches ErrClosed instead.
 //
 // After any of these errors what the call has left in the store is removed, if necessary in
 // the background; Guard.Close waits for that.

@@ -39,6 +39,7 @@ func acquire(ctx context.Context, n Name, wait time.Duration, p *plan) (*call, e
 		err = c.take(now)
 	}
 	if err != nil {
+		err = notBegun(c.name, err)
 		c.noteEnd(err)
 		c.tellRefused(err)
 		return nil, err

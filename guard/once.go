@@ -59,7 +59,11 @@ func OncePer(ctx context.Context, n Name, period time.Duration, fn func(context.
 		return false, err
 	}
 	o := &once{name: n, period: period, coolDown: period / 10 * 9, called: time.Now()}
-	return o.do(ctx, fn)
+	ran, err = o.do(ctx, fn)
+	if !ran {
+		err = notBegun(n.name, err)
+	}
+	return ran, err
 }
 
 // once is one call of OncePer. The lease and its cool-down keep a job from running twice, also

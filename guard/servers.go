@@ -16,6 +16,9 @@ const lastAnswers = time.Second
 // concurrently. Until all have returned or ctx ends, [Guard.Track] still accepts new work. So a request
 // is not refused if its server accepted it a moment before it reached the Track middleware.
 //
+// Stop servers that depend on each other in one function, a gateway before the server behind it. A consumer
+// has to stop taking messages by itself, since Track would accept them.
+//
 // Their context ends 3 s after ctx, or later on a slow link, so that cancelled handlers can still answer.
 // ShutdownWith waits no longer, even for a function that ignores its context. It returns their errors
 // joined with that of Shutdown. If one of them is nil, it returns [ErrInvalid] and stops nothing.

@@ -28,6 +28,9 @@ const maxEarly = 10 * time.Second
 // Nothing is due after a run that has failed for good. To get an error then, pass [RequireSuccess].
 func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) (ran bool, err error) {
 	defer func() {
+		if !ran {
+			err = notBegun(err)
+		}
 		if ran || err != nil {
 			guard.ReportEnd(ctx, n, err)
 		} else {

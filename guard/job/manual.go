@@ -75,7 +75,10 @@ func runByHand(ctx context.Context, n guard.Name, fn func(context.Context, time.
 		})
 		return joined(res.runErr, res.err)
 	})
-	if !res.ran || res.err == nil || !r.amend(ctx) {
+	if !res.ran {
+		return notBegun(err)
+	}
+	if res.err == nil || !r.amend(ctx) {
 		return err
 	}
 	if lost, ok := errors.AsType[*guard.LostError](err); ok && !errors.Is(res.runErr, guard.ErrLost) {

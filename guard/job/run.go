@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -34,15 +35,17 @@ func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Cont
 	defer guard.ReportJob(ctx, n, guard.JobEvent{Kind: guard.JobStopped})
 	w := &watcher{replica: r}
 	var release func()
+	var ran bool // The latest look has called fn.
 	r.fn = func(ctx context.Context, due time.Time) error {
 		release() // Any number of jobs may run at once.
+		ran = true
 		return fn(ctx, due)
 	}
 	standby, stop := context.WithCancelCause(r.standby)
 	defer stop(nil)
 	r.standby = standby
 	for ctx.Err() == nil && err == nil && !r.stopped() {
-		release = admit(ctx)
+		release, ran = admit(ctx), false
 		// A look grows its stack, which an idle job should not keep.
 		looked := make(chan struct{})
 		var pause time.Duration
@@ -59,10 +62,20 @@ func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Cont
 		release()
 		err = cmp.Or(err, sleep(ctx, pause, n.Closed()))
 	}
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
+	err = cmp.Or(context.Cause(ctx), err, guard.ErrClosed)
+	if !ran {
+		return notBegun(err)
 	}
-	return cmp.Or(err, guard.ErrClosed)
+	return err
+}
+
+// notBegun returns the error of a call that has ended with err before the job's function. The cause with which a
+// shutdown cancels work matches guard.ErrLost, by which the caller would conclude that the function has run.
+func notBegun(err error) error {
+	if errors.Is(err, guard.ErrClosed) && errors.Is(err, guard.ErrLost) {
+		return fmt.Errorf("%w: %w", guard.ErrClosed, context.Canceled)
+	}
+	return err
 }
 
 // settle is the pause before Run reads the record again, after it has held the lock or was refused.

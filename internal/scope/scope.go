@@ -1,7 +1,10 @@
 // Package scope has what package guard and the middlewares share through the context of running work.
 package scope
 
-import "context"
+import (
+	"context"
+	"fmt"
+)
 
 // Key is embedded in the context keys of values that describe running work. guard.Detach hides those.
 type Key struct{}
@@ -22,4 +25,18 @@ type ProgressKey struct{ Key }
 func Progressed(ctx context.Context) bool {
 	progressed, _ := ctx.Value(ProgressKey{}).(bool)
 	return progressed
+}
+
+type requestKey struct{ Key }
+
+// WithRequest returns a context whose work a shutdown reports under the given route or method. The name may be
+// read from any goroutine, also after the work has ended.
+func WithRequest(ctx context.Context, name fmt.Stringer) context.Context {
+	return context.WithValue(ctx, requestKey{}, name)
+}
+
+// Request returns the name that [WithRequest] has put into ctx, or nil.
+func Request(ctx context.Context) fmt.Stringer {
+	name, _ := ctx.Value(requestKey{}).(fmt.Stringer)
+	return name
 }

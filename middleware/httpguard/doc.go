@@ -31,8 +31,8 @@
 //	500  it ran, and used [Error] for another lock that was taken, or a deadline
 //	499  the client has left before the handler ran or answered, no body
 //
-// Bodies are application/problem+json (RFC 9457) whose "code" distinguishes a lost
-// lease from the other causes of a 500; they never name the lock or its holder.
+// Bodies are application/problem+json (RFC 9457) whose "code" distinguishes an unknown
+// outcome from the other causes of a 500; they never name the lock or its holder.
 // [Respond] replaces all of it.
 //
 // 499 is for access logs. If a shutdown cancels requests, cancel them with a

@@ -116,7 +116,8 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	x := m.newExchange(w, r, body)
-	err = guard.Do(r.Context(), name.Wait(m.patience(r.Context(), began, more)), x.run)
+	ctx, _ := labelled(r)
+	err = guard.Do(ctx, name.Wait(m.patience(ctx, began, more)), x.run)
 	switch {
 	case x.ran:
 		x.answer(err)

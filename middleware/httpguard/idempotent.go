@@ -98,7 +98,8 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		m.refuse(w, r, body, err)
 		return
 	}
-	c := newClaim(r.Context(), name, m.keep, request)
+	ctx, _ := labelled(r)
+	c := newClaim(ctx, name, m.keep, request)
 	switch earlier, err := c.begin(m.locks); {
 	case err != nil:
 		if errors.Is(err, guard.ErrUnsupported) { // No observer sees a failed read, and the error names the remedy.

@@ -34,7 +34,15 @@ const (
 	stateUnknown  = "unknown"
 )
 
-var errUnknownOutcome = fmt.Errorf("%w: the first request with this Idempotency-Key left no response", guard.ErrLost)
+// noResponseError answers a repeat whose first request has an unknown outcome. It matches guard.ErrLost, since
+// the handler has run, although no lock need have been lost.
+type noResponseError struct{}
+
+func (noResponseError) Error() string {
+	return "httpguard: the first request with this Idempotency-Key left no response"
+}
+
+func (noResponseError) Unwrap() error { return guard.ErrLost }
 
 // claim is one request's attempt to use a key. The record, which is saved before the handler
 // starts, prevents a second run. The lock guards writes and shows that the first run is alive.
@@ -157,7 +165,7 @@ func (c *claim) answer(earlier *record) (*response, error) {
 	case earlier.State == stateTooLarge:
 		return nil, ErrNotReplayable
 	}
-	return nil, errUnknownOutcome
+	return nil, noResponseError{}
 }
 
 // finish stores the outcome, or frees the key if it is nil, and releases the lock. During an outage

@@ -76,19 +76,25 @@ func problemOf(r *http.Request, err error) problem {
 	silent, _ := errors.AsType[*unfinishedError](err)
 	gone := errors.Is(err, context.Canceled)
 	cutByShutdown := (gone || errors.Is(err, guard.ErrClosed)) && errors.Is(context.Cause(r.Context()), guard.ErrClosed)
+	refusedByShutdown := cutByShutdown && errors.Is(err, guard.ErrClosed) && !errors.Is(err, guard.ErrLost)
 	switch {
 	case errors.Is(err, errStopped): // while it waited, whatever the cause says
-		return unavailable("guard#ErrClosed", "closed")
+		return shuttingDown
+	case refusedByShutdown && !begun(r):
+		return shuttingDown
 	case clientLeft(r, err):
 		return problem{Status: statusClientGone}
 	case silent != nil && !errors.Is(silent.cause, guard.ErrLost), cutByShutdown && begun(r):
-		return problem{docs + "guard#ErrLost", "Outcome unknown", http.StatusInternalServerError, unfinishedDetail, "lost", 0}
+		return outcomeUnknown
 	case errors.Is(err, fence.ErrStale) && fromClient(r, err):
 		return problem{docs + "fence#ErrStale", "Stale fencing token", http.StatusPreconditionFailed,
 			"A later holder of the lock has been here. Acquire the lock again before the next attempt.", "fence_stale", 0}
 	case errors.Is(err, fence.ErrStale):
 		return problem{docs + "fence#ErrStale", "Lock lost", http.StatusInternalServerError, lostDetail, "fence_stale", 0}
 	case errors.Is(err, guard.ErrLost), gone && errors.Is(context.Cause(r.Context()), guard.ErrLost):
+		if cutByShutdown || errors.Is(err, guard.ErrClosed) || errors.Is(err, noResponseError{}) {
+			return outcomeUnknown
+		}
 		return problem{docs + "guard#ErrLost", "Lock lost", http.StatusInternalServerError, lostDetail, "lost", 0}
 	case errors.Is(err, ErrKeyReused):
 		return problem{docs + "middleware/httpguard#ErrKeyReused", "Idempotency-Key reused", http.StatusUnprocessableEntity,
@@ -109,21 +115,23 @@ func problemOf(r *http.Request, err error) problem {
 		return problem{docs + "guard#ErrHeld", "Locked", http.StatusConflict,
 			"Another request holds the lock. This one was not processed and may be sent again.", "contended", retryIn(err)}
 	case errors.Is(err, guard.ErrClosed):
-		return unavailable("guard#ErrClosed", "closed")
+		return shuttingDown
 	case errors.Is(err, guard.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
-		return unavailable("guard#ErrUnavailable", "unavailable")
+		return storeUnavailable
 	}
 	return mistake(err)
 }
 
 const lostDetail = "The request was processed, but its lock was lost before the end. The outcome is unknown."
 
-const unfinishedDetail = "The request was cut short after its processing had begun. The outcome is unknown."
-
-func unavailable(doc, code string) problem {
-	return problem{docs + doc, "Store unavailable", http.StatusServiceUnavailable,
-		"The lock could not be acquired. The request was not processed and may be sent again.", code, time.Second}
-}
+var (
+	outcomeUnknown = problem{docs + "guard#ErrLost", "Outcome unknown", http.StatusInternalServerError,
+		"The request was cut short after its processing had begun. The outcome is unknown.", "lost", 0}
+	storeUnavailable = problem{docs + "guard#ErrUnavailable", "Store unavailable", http.StatusServiceUnavailable,
+		"The lock could not be acquired. The request was not processed and may be sent again.", "unavailable", time.Second}
+	shuttingDown = problem{docs + "guard#ErrClosed", "Shutting down", http.StatusServiceUnavailable,
+		"The server is shutting down. The request was not processed and may be sent again.", "closed", time.Second}
+)
 
 func mistake(err error) problem {
 	p := problem{"about:blank", http.StatusText(http.StatusInternalServerError), http.StatusInternalServerError,

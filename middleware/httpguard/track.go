@@ -36,7 +36,8 @@ func Track(locks *guard.Guard, opts ...Option) func(http.Handler) http.Handler {
 type tracker struct{ *route }
 
 func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	ctx, done, err := m.locks.Track(r.Context())
+	ctx, name := labelled(r)
+	ctx, done, err := m.locks.Track(ctx)
 	if err != nil {
 		m.refuse(w, r, r.Body, err)
 		return
@@ -48,6 +49,7 @@ func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	inner := r.WithContext(ctx)
 	defer handBack(r, inner)
+	defer name.adoptPattern(inner)
 	before := maps.Clone(w.Header())
 	m.next.ServeHTTP(out.expose(), inner)
 	if err := out.unfinishedBehindRouter(); err != nil {

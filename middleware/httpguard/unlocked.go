@@ -53,7 +53,8 @@ func (f *fallback) offer(w http.ResponseWriter, r *http.Request, err error) {
 }
 
 func (f *fallback) serve(w http.ResponseWriter, r *http.Request) {
-	ctx, done, err := f.route.locks.Track(r.Context())
+	ctx, _ := labelled(r)
+	ctx, done, err := f.route.locks.Track(ctx)
 	if err != nil {
 		f.route.refuse(w, r, f.body, err)
 		return
