@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // call is one call of a listed method, or without a rule one that is only tracked.
@@ -36,7 +37,7 @@ func (c call) run(ctx context.Context, req any, work func(context.Context) error
 	}
 	var ran, mine bool
 	var own, inside error
-	err = guard.Do(ctx, n.Wait(c.patience(ctx)), func(ctx context.Context) error {
+	err = guard.Do(scope.WithRequest(ctx, methodName(c.method)), n.Wait(c.patience(ctx)), func(ctx context.Context) error {
 		ran = true
 		own = work(ctx)
 		mine = presented(ctx, own)
@@ -48,6 +49,11 @@ func (c call) run(ctx context.Context, req any, work func(context.Context) error
 	}
 	return c.answer(err, own, inside, mine)
 }
+
+// methodName names a call in the error of a shutdown.
+type methodName string
+
+func (m methodName) String() string { return string(m) }
 
 // interruption returns the error of the call that has interrupted a handler which returned own, or nil.
 // The end of the handler's own context is left out, since gRPC has codes for that.
@@ -118,7 +124,7 @@ func (c call) answer(err, own, inside error, mine bool) error {
 	}
 	switch {
 	case gone:
-		return lost.fail(err, 0)
+		return lossOf(err).fail(err, 0)
 	case misleads:
 		return inner.fail(own, 0)
 	case errors.Is(own, fence.ErrStale) && mine:
@@ -130,7 +136,7 @@ func (c call) answer(err, own, inside error, mine bool) error {
 	case errors.Is(own, guard.ErrNested):
 		return nested.fail(own, 0)
 	case cutShort:
-		return interrupted.fail(own, 0)
+		return interruptionOf(inside).fail(own, 0)
 	}
 	return own
 }

@@ -27,12 +27,15 @@
 //	DEADLINE_EXCEEDED  it did not run: the deadline passed
 //	INTERNAL           it did not run: a mistake in the program, such as a nested lock
 //	INTERNAL           it ran and the lease was lost: the outcome is unknown    pushback: -1
+//	INTERNAL           it ran and a shutdown cut it short: the outcome is unknown    pushback: -1
+//	UNAVAILABLE        it ran and [EndOnShutdown] ended its stream
 //	ABORTED            it ran and met a fencing token of the client that is stale    pushback: -1
 //
 // All but CANCELLED and DEADLINE_EXCEEDED carry an ErrorInfo with the domain
 // "github.com/holdfast-go/holdfast" and one of the reasons CONTENDED,
-// UNAVAILABLE, CLOSED, INVALID, NESTED, UNSUPPORTED, LOST, FENCE_STALE and OTHER,
-// so that a client can tell them from those of the handler. No message names a
+// UNAVAILABLE, CLOSED, SHUTDOWN, INVALID, NESTED, UNSUPPORTED, LOST, FENCE_STALE and OTHER,
+// so that a client can tell them from those of the handler. A call that a shutdown has cut
+// short has the reason LOST, even if it held no lock. No message names a
 // lock or its holder. The delay is what is left of the holder's lease, from
 // 100 ms to 5 s, and up to a quarter more so that not all who were refused come
 // back at once; it is 1 s to 2 s for UNAVAILABLE.

@@ -32,7 +32,7 @@ func Status(err error, ran bool) (st *status.Status, ok bool) {
 			}
 		}
 	case errors.Is(err, guard.ErrLost):
-		v = lost
+		v = lossOf(err)
 	case errors.Is(err, fence.ErrStale):
 		v = staleOwn
 	case errors.Is(err, fence.ErrMissing):

@@ -123,10 +123,10 @@ func (r *rule) resolve() error {
 	if r.name == nil {
 		return invalid("the zero Rule")
 	}
-	service, method, ok := strings.Cut(strings.TrimPrefix(r.method, "/"), "/")
+	desc, err := findMethod(r.method)
 	switch {
-	case !ok || r.method[0] != '/' || service == "" || method == "" || strings.Contains(method, "/"):
-		return invalid("full method %q: want /package.Service/Method", r.method)
+	case err != nil:
+		return err
 	case r.err != nil:
 		return r.err
 	case r.maxWait < 0:
@@ -135,17 +135,30 @@ func (r *rule) resolve() error {
 	if r.req != nil && r.req.Kind() == reflect.Pointer {
 		r.fresh = func() any { return reflect.New(r.req.Elem()).Interface() }
 	}
+	if desc == nil {
+		return nil
+	}
+	r.desc = desc
+	return r.resolveRequest()
+}
+
+// findMethod checks the name of a method. Its descriptor is nil if the program has no generated code for the service.
+func findMethod(fullMethod string) (desc protoreflect.MethodDescriptor, _ error) {
+	service, method, ok := strings.Cut(strings.TrimPrefix(fullMethod, "/"), "/")
+	if !ok || fullMethod[0] != '/' || service == "" || method == "" || strings.Contains(method, "/") {
+		return nil, invalid("full method %q: want /package.Service/Method", fullMethod)
+	}
 	found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service))
 	if err != nil {
-		return nil //nolint:nilerr // a service the program has no generated code for
+		return nil, nil //nolint:nilerr // A service needs no generated code.
 	}
 	if sd, ok := found.(protoreflect.ServiceDescriptor); ok {
-		r.desc = sd.Methods().ByName(protoreflect.Name(method))
+		desc = sd.Methods().ByName(protoreflect.Name(method))
 	}
-	if r.desc == nil {
-		return invalid("%s: %s has no such method", r.method, service)
+	if desc == nil {
+		return nil, invalid("%s: %s has no such method", fullMethod, service)
 	}
-	return r.resolveRequest()
+	return desc, nil
 }
 
 func (r *rule) resolveRequest() error {

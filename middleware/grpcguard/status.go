@@ -42,6 +42,9 @@ var (
 	other         = verdict{codes.Internal, "OTHER", server}
 	missing       = verdict{codes.Internal, "OTHER", "the call ran without a fencing token"}
 	lost          = verdict{codes.Internal, "LOST", "the lock was lost" + unknown}
+	cut           = verdict{codes.Internal, "LOST", "the server is shutting down" + unknown}
+	dismissed     = verdict{codes.Unavailable, "SHUTDOWN", "the server is shutting down; the stream may be opened again"}
+	innerClosed   = verdict{codes.Internal, "OTHER", "the server is shutting down" + unknown}
 	inner         = verdict{codes.Internal, "OTHER", "another lock was not acquired" + unknown}
 	interrupted   = verdict{codes.Internal, "OTHER", "another lock was lost or not reached" + unknown}
 	staleOwn      = verdict{codes.Internal, "FENCE_STALE", "a later holder of the lock has been there" + unknown}
@@ -107,6 +110,22 @@ func refusalOf(err error) verdict {
 		}
 	}
 	return other
+}
+
+// lossOf is the verdict on a call that ran and has ended with err, which matches guard.ErrLost.
+func lossOf(err error) verdict {
+	if errors.Is(err, guard.ErrClosed) {
+		return cut
+	}
+	return lost
+}
+
+// interruptionOf is the verdict on a handler that was interrupted by the error of a call inside it.
+func interruptionOf(inside error) verdict {
+	if errors.Is(inside, guard.ErrClosed) {
+		return innerClosed
+	}
+	return interrupted
 }
 
 // retryIn is when to send a refused call again. What is left of a lease bounds

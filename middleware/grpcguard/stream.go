@@ -100,13 +100,16 @@ func (s *stream) call(a *aside, m any) error {
 	return r.err
 }
 
-// lost is not nil once the lease is.
+// lost returns an error once a lost lease or a shutdown has ended the stream.
 func (s *stream) lost() error {
 	if s.ctx.Err() == nil {
 		return nil
 	}
-	if cause := context.Cause(s.ctx); errors.Is(cause, guard.ErrLost) {
-		return lost.fail(cause, 0)
+	switch cause := context.Cause(s.ctx); {
+	case errors.Is(cause, guard.ErrLost):
+		return lossOf(cause).fail(cause, 0)
+	case errors.Is(cause, errDismissed):
+		return dismissed.fail(cause, 0)
 	}
 	return nil
 }

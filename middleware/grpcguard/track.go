@@ -26,7 +26,10 @@ import (
 // TrackUnary panics if locks is nil or has an option that is out of range.
 func TrackUnary(locks *guard.Guard) grpc.UnaryServerInterceptor {
 	mustBeUsable(locks)
-	return func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
+	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (resp any, err error) {
+		if info != nil {
+			ctx = scope.WithRequest(ctx, methodName(info.FullMethod))
+		}
 		c := call{trailer: func(md metadata.MD) { _ = grpc.SetTrailer(ctx, md) }} // It fails only without a client.
 		err = c.track(ctx, locks, func(ctx context.Context) (err error) {
 			resp, err = handler(ctx, req)
@@ -39,12 +42,16 @@ func TrackUnary(locks *guard.Guard) grpc.UnaryServerInterceptor {
 // TrackStream is [TrackUnary] for streams. When the shutdown runs out of time, SendMsg and RecvMsg return as
 // after a lost lease, and the stream does not end with OK.
 //
-// A stream that never ends by itself holds up the shutdown until its deadline, as it does GracefulStop. Let
-// it return when the channel of guard.Name.Closed is closed.
+// A stream that never ends by itself holds up the shutdown until its deadline, as it does GracefulStop. End
+// it with [EndOnShutdown].
 func TrackStream(locks *guard.Guard) grpc.StreamServerInterceptor {
 	mustBeUsable(locks)
-	return func(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-		return call{trailer: ss.SetTrailer}.track(ss.Context(), locks, func(ctx context.Context) error {
+	return func(srv any, ss grpc.ServerStream, info *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+		ctx := ss.Context()
+		if info != nil {
+			ctx = scope.WithRequest(ctx, methodName(info.FullMethod))
+		}
+		return call{trailer: ss.SetTrailer}.track(ctx, locks, func(ctx context.Context) error {
 			return newStream(ctx, ss, nil).serve(srv, handler)
 		})
 	}
@@ -73,16 +80,17 @@ func (c call) track(ctx context.Context, locks *guard.Guard, work func(context.C
 	st, hasStatus := status.FromError(own)
 	_, ofRule := errors.AsType[*failure](own)
 	cancelled := errors.Is(context.Cause(ctx), guard.ErrLost)
+	inside := interruption(ctx, own)
 	switch {
 	case saysNotRun(st) && (ofRule || !scope.Progressed(ctx)):
 		return own
 	case saysNotRun(st):
 		own = inner.fail(own, 0)
 	case cancelled && (!hasStatus || st.Code() == codes.Canceled):
-		own = lost.fail(errors.Join(own, context.Cause(ctx)), 0)
+		own = lossOf(context.Cause(ctx)).fail(errors.Join(own, context.Cause(ctx)), 0)
 	case cancelled: // The handler has chosen its status.
-	case !hasStatus && interruption(ctx, own) != nil:
-		own = interrupted.fail(own, 0)
+	case !hasStatus && inside != nil:
+		own = interruptionOf(inside).fail(own, 0)
 	default:
 		return own
 	}
