@@ -133,7 +133,8 @@ func (c *call) waitEnded() {
 }
 
 func (r *record) lost(c *call, e guard.Event) {
-	if !c.holds() {
+	onlyCancelled := errors.Is(e.Err, guard.ErrClosed) && e.At.Before(c.until) // A shutdown leaves the lease standing.
+	if !c.holds() || onlyCancelled {
 		return
 	}
 	r.pass(c.lock, r.age(e.At))

@@ -56,6 +56,24 @@ func learn(t *testing.T, n guard.Name, usual time.Duration) {
 	}
 }
 
+func TestWorkThatShutdownCancelsHasLostItsLeaseOnlyIfItOutlivesIt(t *testing.T) {
+	for stopsAfter, lost := range map[time.Duration]bool{0: false, time.Hour: true} {
+		synctest.Test(t, func(t *testing.T) {
+			page := lockpage.New()
+			locks := newGuard(t, page)
+			drain, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			require.ErrorIs(t, guard.Do(t.Context(), locks.Name("a"), func(ctx context.Context) error {
+				go locks.Shutdown(drain)
+				<-ctx.Done()
+				time.Sleep(stopsAfter)
+				return ctx.Err()
+			}), guard.ErrLost)
+			assert.Equal(t, lost, strings.Contains(read(t, page, ""), "Lost leases"))
+		})
+	}
+}
+
 func TestWhoWaitsForWhom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		page := lockpage.New()
