@@ -26,6 +26,7 @@ var (
 	db            *sql.DB
 	mux, debugMux *http.ServeMux
 	payHandler    http.Handler
+	saveCart      http.Handler
 	w             http.ResponseWriter
 	req           *http.Request
 	exporter      trace.SpanExporter

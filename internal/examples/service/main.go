@@ -1,4 +1,4 @@
-// This service has a locked route, a job and a leader, and stops all three on SIGTERM.
+// This service has a locked route, a job, a leader and a consumer, and stops them all on SIGTERM.
 package main
 
 import (
@@ -70,6 +70,7 @@ func serve(locks *guard.Guard, server *http.Server) error {
 	start(server.ListenAndServe)
 	start(func() error { return job.Run(ctx, locks.Name("billing"), job.Every(billEvery), billAll(locks)) })
 	start(func() error { return guard.Lead(ctx, locks.Name("reconciler"), reconcile) })
+	start(func() error { return consume(stopping, locks, shipments{}) })
 
 	<-stopping.Done()
 	stop() // A second signal ends the process at once.

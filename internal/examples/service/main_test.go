@@ -72,6 +72,7 @@ func TestSIGTERMLetsARequestAndARunFinishAndEndsTheTerm(t *testing.T) {
 	service, addr, await := start(t, server)
 	await("term began")
 	await("account a began")
+	await("shipment began")
 	slow, err := net.Dial("tcp", addr) // It keeps the server from stopping.
 	require.NoError(t, err)
 	_, err = slow.Write([]byte("POST /orders/1/pay HTTP/1.1\r\nHost: shop\r\nContent-Length: 1\r\n\r\n"))

@@ -38,6 +38,13 @@ func reconcile(ctx context.Context) error {
 	return nil
 }
 
+// shipments stands for a queue that is never empty.
+type shipments struct{}
+
+func (shipments) Receive(ctx context.Context) (string, error) { return "shipment", ctx.Err() }
+
+func (shipments) Handle(ctx context.Context, message string) error { return step(ctx, message) }
+
 // step stands for work that takes a second.
 func step(ctx context.Context, what string) error {
 	fmt.Println(what, "began")

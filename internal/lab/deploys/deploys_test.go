@@ -28,10 +28,19 @@ const (
 )
 
 func TestNoAcceptedRequestIsCutOrRefused(t *testing.T) {
+	for name, r := range map[string]recipe{
+		"independent servers": {track: true, shutdown: (*guard.Guard).ShutdownWith},
+		"a gateway":           {track: true, gateway: true, inOrder: true, shutdown: (*guard.Guard).ShutdownWith},
+	} {
+		t.Run(name, func(t *testing.T) { deployRepeatedly(t, r) })
+	}
+}
+
+func deployRepeatedly(t *testing.T, r recipe) {
 	var sum tally
 	for i := range uint64(deploys) {
 		seed := seeded.Seed() + i
-		got := deploy(t, seed, recipe{track: true, shutdown: (*guard.Guard).ShutdownWith})
+		got := deploy(t, seed, r)
 		assert.Empty(t, got.failures, "seed %d", seed)
 		sum.accepted += got.accepted
 		sum.drained += got.drained
@@ -52,6 +61,7 @@ func TestEachPartOfTheRecipeIsNeeded(t *testing.T) {
 	for name, r := range map[string]recipe{
 		"without Track":        {shutdown: (*guard.Guard).ShutdownWith},
 		"without ShutdownWith": {track: true, shutdown: sideBySide},
+		"without an order":     {track: true, gateway: true, shutdown: (*guard.Guard).ShutdownWith},
 	} {
 		var failures []string
 		for seed := uint64(1); seed <= deploys && failures == nil; seed++ {

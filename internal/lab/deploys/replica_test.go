@@ -28,13 +28,15 @@ const (
 )
 
 var routes = []string{
-	"/plain", "/locked", "/idempotent",
+	"/plain", "/locked", "/idempotent", "/gateway",
 	testpb.TestService_EmptyCall_FullMethodName, lockedMethod, testpb.TestService_StreamingInputCall_FullMethodName,
 }
 
 // recipe is how a replica stops.
 type recipe struct {
 	track    bool
+	gateway  bool // One route forwards to the gRPC server.
+	inOrder  bool // The gRPC server is stopped after the HTTP server.
 	shutdown func(*guard.Guard, context.Context, ...func(context.Context) error) error
 }
 
@@ -64,7 +66,12 @@ func (p *replica) stop() {
 	p.stopping.Store(true)
 	drain, cancel := context.WithTimeout(context.Background(), drainLimit)
 	defer cancel()
-	assert.NoError(p.fleet.t, p.fleet.recipe.shutdown(p.locks, drain, p.web.Shutdown, func(context.Context) error { p.rpc.GracefulStop(); return nil }))
+	stopGRPC := func(context.Context) error { p.rpc.GracefulStop(); return nil }
+	stops := []func(context.Context) error{p.web.Shutdown, stopGRPC}
+	if p.fleet.recipe.inOrder {
+		stops = []func(context.Context) error{func(ctx context.Context) error { return errors.Join(p.web.Shutdown(ctx), stopGRPC(ctx)) }}
+	}
+	assert.NoError(p.fleet.t, p.fleet.recipe.shutdown(p.locks, drain, stops...))
 	p.web.Close() // The process exits.
 	p.rpc.Stop()
 }
@@ -109,6 +116,13 @@ func (p *replica) serveHTTP(port *bufconn.Listener) {
 	mux.Handle("/plain", handler)
 	mux.Handle("/locked", lock(handler))
 	mux.Handle("/idempotent", http.TimeoutHandler(once(lock(handler)), drainLimit, ""))
+	mux.HandleFunc("/gateway", func(w http.ResponseWriter, r *http.Request) {
+		if !p.fleet.recipe.gateway {
+			handler(w, r)
+		} else if err := p.invoke(r.Context(), lockedMethod, p.request(r.Header.Get("Idempotency-Key"))); err != nil {
+			w.WriteHeader(http.StatusBadGateway)
+		}
+	})
 	var router http.Handler = mux
 	if p.fleet.recipe.track {
 		router = httpguard.Track(p.locks)(mux)
@@ -166,11 +180,15 @@ func (p *replica) StreamingInputCall(ss testpb.TestService_StreamingInputCallSer
 	return ss.SendAndClose(&testpb.StreamingInputCallResponse{})
 }
 
+func (p *replica) invoke(ctx context.Context, method string, r *request) error {
+	return p.rpcClient.Invoke(metadata.AppendToOutgoingContext(ctx, "id", r.id, "user", r.order), method, &testpb.Empty{}, &testpb.Empty{})
+}
+
 // send is the client's side. On the wire, a stream of one empty message is the same as a unary call.
 func (p *replica) send(r *request) error {
 	ctx := p.fleet.t.Context()
 	if strings.HasPrefix(r.route, "/grpc.") {
-		return p.rpcClient.Invoke(metadata.AppendToOutgoingContext(ctx, "id", r.id, "user", r.order), r.route, &testpb.Empty{}, &testpb.Empty{})
+		return p.invoke(ctx, r.route, r)
 	}
 	post, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://replica"+r.route, http.NoBody)
 	if err != nil {
