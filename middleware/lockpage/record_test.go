@@ -57,7 +57,7 @@ func learn(t *testing.T, n guard.Name, usual time.Duration) {
 }
 
 func TestWorkThatShutdownCancelsHasLostItsLeaseOnlyIfItOutlivesIt(t *testing.T) {
-	for stopsAfter, lost := range map[time.Duration]bool{0: false, time.Hour: true} {
+	for stopsAfter, lost := range map[time.Duration]bool{0: false, time.Minute: true} {
 		synctest.Test(t, func(t *testing.T) {
 			page := lockpage.New()
 			locks := newGuard(t, page)
