@@ -59,7 +59,7 @@ func (r *shutdownReport) notes() (notes []string) {
 		}
 	}
 	note("cancelled the work under %s", r.cancelled.withOther(r.cancelled.locks))
-	note("cancelled requests for %s", r.cancelled.requestNames())
+	note("cancelled work for %s", r.cancelled.requestNames())
 	cancellations := len(notes)
 	note("work goes on under %s, which may stay taken for their TTL", r.running.locks)
 	note("%s have not returned", r.running.withOther(r.running.requestNames()))

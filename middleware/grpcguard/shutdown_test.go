@@ -147,7 +147,7 @@ func TestAShutdownOutOfTimeNamesTheMethodAndBlamesNoLock(t *testing.T) {
 				}
 				_, err := w.call(t.Context(), t, method)
 				assertShutdownStatus(t, err, codes.Internal, "LOST")
-				assert.ErrorContains(t, <-stopped, `cancelled requests for ["`+method+`"]`)
+				assert.ErrorContains(t, <-stopped, `cancelled work for ["`+method+`"]`)
 			})
 		}
 	}

@@ -69,7 +69,10 @@
 // The middlewares cannot tell a handler's WriteHeader from that of a wrapper between them and the handler. They
 // miss a cut if the whole body was buffered until after the cancellation, by that wrapper or by the handler, and
 // the wrapper then calls WriteHeader. So put compression outside New and Idempotent, or outside Track for a route
-// without them, and use the manual's adapters with gin and echo.
+// without them. The routers of gin and echo are such wrappers too, so use the manual's adapters, also for Track.
+//
+// A response breaks off by a panic with ErrAbortHandler and an expired write deadline. The client misses both if
+// a recovery outside swallows the panic, as gin's does, and a wrapper without Unwrap hides the connection.
 //
 // # Lost leases
 //

@@ -56,6 +56,8 @@ func TestADownloadUsesReadFromUnlessItIsHeldBack(t *testing.T) {
 				shutDownSoon(g, time.Second)
 				middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 					w.Header().Set("Content-Length", strconv.Itoa(size))
+					_, offered := w.(io.ReaderFrom)
+					assert.Equal(t, !tc.locked, offered)
 					scripted(tc.before)(w, r)
 					_, err := io.CopyN(w, strings.NewReader(file), size)
 					assert.NoError(t, err)
@@ -79,6 +81,27 @@ func TestADownloadThatFailsAtOnceLeavesTheStatusOpen(t *testing.T) {
 		})).ServeHTTP(w, payment())
 		assert.Equal(t, http.StatusNotFound, w.Code)
 	})
+}
+
+func TestTrackHasReadFromOnlyIfTheServerHasIt(t *testing.T) {
+	g := inMemory(t)
+	abilitiesOf := func(w http.ResponseWriter) (has [3]bool) {
+		_, has[0] = w.(io.ReaderFrom)
+		_, has[1] = w.(http.Flusher)
+		_, has[2] = w.(http.Hijacker)
+		return has
+	}
+	compare := http.HandlerFunc(func(original http.ResponseWriter, r *http.Request) {
+		httpguard.Track(g)(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			assert.Equal(t, abilitiesOf(original), abilitiesOf(w))
+		})).ServeHTTP(original, r)
+	})
+	answers(t, compare, payment(), 200)
+	server := httptest.NewServer(compare)
+	defer server.Close()
+	response, err := server.Client().Get(server.URL)
+	require.NoError(t, err)
+	require.NoError(t, response.Body.Close())
 }
 
 func BenchmarkDownload(b *testing.B) {

@@ -1,6 +1,9 @@
 package httpguard
 
-import "net/http"
+import (
+	"io"
+	"net/http"
+)
 
 const (
 	canFlush = 1 << iota
@@ -12,7 +15,8 @@ const (
 // expose returns w with the optional interfaces that the original has: code that asserts
 // one must not be disappointed later, nor miss it. A type either has a method or not, so
 // there is one type for each set that is in use. A writer with another set gets the first
-// one that is part of it; an http.ResponseController finds the rest.
+// one that is part of it; an http.ResponseController finds the rest. Only Track offers io.ReaderFrom,
+// which is of no use to a response that is held back.
 func (w *writer) expose() http.ResponseWriter {
 	has := 0
 	f, h := flusher{w}, hijacker{w}
@@ -29,6 +33,30 @@ func (w *writer) expose() http.ResponseWriter {
 	c, ok := w.ResponseWriter.(closeNotifier)
 	if ok {
 		has |= canCloseNotify
+	}
+	if _, ok := w.ResponseWriter.(io.ReaderFrom); ok && w.tracked {
+		switch r := (readerFrom{w}); has {
+		case canFlush | canHijack | canCloseNotify: // net/http, HTTP/1
+			return struct {
+				readerFrom
+				http.Flusher
+				http.Hijacker
+				closeNotifier
+			}{r, f, h, c}
+		case canFlush | canHijack: // chi's, HTTP/1
+			return struct {
+				readerFrom
+				http.Flusher
+				http.Hijacker
+			}{r, f, h}
+		case canFlush:
+			return struct {
+				readerFrom
+				http.Flusher
+			}{r, f}
+		case 0:
+			return r
+		}
 	}
 	can := func(all int) bool { return has&all == all }
 	switch {

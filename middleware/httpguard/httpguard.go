@@ -54,7 +54,7 @@ func Respond(f func(w http.ResponseWriter, r *http.Request, err error)) Option {
 // handler is nil, or if locks has an option that is out of range.
 //
 // The handler's ResponseWriter is a wrapper that keeps the end of the response back until the
-// lock is released. It has Unwrap, ReadFrom and, if the original has them, [http.Flusher], [http.Hijacker],
+// lock is released. It has Unwrap and, if the original has them, [http.Flusher], [http.Hijacker],
 // [http.Pusher] and CloseNotify. Panics of the handler propagate after the lock is released.
 //
 // The middleware and its handlers are safe for concurrent use if key is.

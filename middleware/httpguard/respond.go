@@ -147,7 +147,7 @@ func mistake(err error) problem {
 	return p
 }
 
-// begunKey leads to a bool, or under [Track] to a trackedWork.
+// begunKey leads to a bool, or under [Track] to a *trackedWork.
 type begunKey struct{ scope.Key }
 
 // begun reports whether r is the request of a handler that runs under its lock, or a tracked request that
@@ -156,8 +156,8 @@ func begun(r *http.Request) bool {
 	switch v := r.Context().Value(begunKey{}).(type) {
 	case bool:
 		return v
-	case trackedWork:
-		return scope.Progressed(v.out.ctx)
+	case *trackedWork:
+		return scope.Progressed(v.out.ctx) || v.unlocked.Load()
 	}
 	return false
 }

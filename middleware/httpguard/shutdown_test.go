@@ -41,7 +41,7 @@ func TestShutdownNamesTheRoutesThatItHasCancelled(t *testing.T) {
 			targets = append(targets, "/exports/"+strconv.Itoa(id))
 		}
 		require.EqualError(t, cutRequests(t, g, httpguard.Track(g)(mux), targets...), `guard: shutdown: context deadline exceeded: `+
-			`cancelled the work under ["42"]; cancelled requests for ["POST /exports/{id}" "POST /gateway/a\nb" "POST /orders/{id}"]; `+
+			`cancelled the work under ["42"]; cancelled work for ["POST /exports/{id}" "POST /gateway/a\nb" "POST /orders/{id}"]; `+
 			`work goes on under ["42"], which may stay taken for their TTL; ["POST /orders/{id}"] have not returned`)
 	})
 }
@@ -64,7 +64,7 @@ func TestShutdownNamesARequestWithoutAPatternByTheStartOfItsPath(t *testing.T) {
 	eachMiddleware(t, func(t *testing.T, g *guard.Guard, middleware func(http.Handler) http.Handler) {
 		path := strings.Repeat("/pay", 1000)
 		err := cutRequests(t, g, middleware(http.HandlerFunc(givesUp)), path)
-		require.ErrorContains(t, err, `cancelled requests for ["POST `+path[:200]+`"]`)
+		require.ErrorContains(t, err, `cancelled work for ["POST `+path[:200]+`"]`)
 		assert.NotContains(t, err.Error(), "tracked work")
 	})
 }

@@ -4,13 +4,16 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"reflect"
+	"sync/atomic"
 
 	"github.com/holdfast-go/holdfast/guard"
 )
 
 // Track returns a middleware that makes each request running work of locks, as guard.Guard.Track does. A
 // shutdown then waits for the request and lets it take further locks. It takes no lock itself and sends
-// nothing to the store. Put it around the router, and stop the server with guard.Guard.ShutdownWith.
+// nothing to the store. Put it around the router, or with gin and echo make it the router's first middleware
+// through the manual's adapter. Stop the server with guard.Guard.ShutdownWith.
 //
 // A request that arrives once the Guard accepts no new work gets 503, on any route. If the shutdown runs out
 // of time it cancels the request's context. "Unfinished responses" in the package comment says what the client
@@ -23,7 +26,7 @@ import (
 // deadline. Let it return when the channel of guard.Name.Closed is closed, or leave its route untracked.
 //
 // Only a cancelled request's response is buffered. The ResponseWriter has the same methods as under New, and
-// its ReadFrom reaches that of the server, so a download can use sendfile. Of the options only [Respond]
+// keeps the io.ReaderFrom of the server, so a download can use sendfile. Of the options only [Respond]
 // applies. Track panics as New does.
 func Track(locks *guard.Guard, opts ...Option) func(http.Handler) http.Handler {
 	if locks == nil {
@@ -45,7 +48,7 @@ func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer done()
 	out := &writer{ResponseWriter: w, ctx: ctx, head: r.Method == http.MethodHead, over: true, tracked: true}
 	if !begun(r) {
-		ctx = context.WithValue(ctx, begunKey{}, trackedWork{out})
+		ctx = context.WithValue(ctx, begunKey{}, &trackedWork{out: out, header: w.Header()})
 	}
 	inner := r.WithContext(ctx)
 	defer handBack(r, inner)
@@ -60,4 +63,14 @@ func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // trackedWork is one request under Track.
-type trackedWork struct{ out *writer }
+type trackedWork struct {
+	out      *writer
+	header   http.Header
+	unlocked atomic.Bool // ServeUnlocked has run a handler.
+}
+
+// isAnsweredBy reports whether w leads to the response of this request, as opposed to that of a sub-request.
+// Wrappers often lack Unwrap, but they share the header.
+func (t *trackedWork) isAnsweredBy(w http.ResponseWriter) bool {
+	return reflect.ValueOf(w.Header()).Pointer() == reflect.ValueOf(t.header).Pointer()
+}

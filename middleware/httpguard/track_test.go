@@ -131,6 +131,19 @@ func TestTrackKeepsTheAnswerOfAHandlerThatOutlivesTheLockOfItsKey(t *testing.T) 
 	})
 }
 
+func TestAFinishedSubRequestDoesNotCompleteATrackedBatch(t *testing.T) {
+	withService(t, 0, func(t *testing.T, _ *service) {
+		g := inMemory(t)
+		item := httpguard.New(g, httpguard.Header("User"))(scripted("outlive 200"))
+		batch := httpguard.Track(g)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			scripted("write")(w, r)
+			answers(t, item, r, 200)
+		}))
+		shutDownSoon(g, time.Second)
+		assert.PanicsWithValue(t, http.ErrAbortHandler, func() { batch.ServeHTTP(httptest.NewRecorder(), payment()) })
+	})
+}
+
 func TestTrackHandsBackThePatternOfTheRouter(t *testing.T) {
 	mux, r := http.NewServeMux(), payment()
 	mux.Handle("POST /pay", scripted("201"))

@@ -117,7 +117,7 @@ func noteFinished(w http.ResponseWriter, r *http.Request) {
 	if outer, ok := unwrapTo[interface{ markFinished() }](w); ok {
 		outer.markFinished()
 	}
-	if work, ok := r.Context().Value(begunKey{}).(trackedWork); ok { // Wrappers without Unwrap often hide Track.
+	if work, ok := r.Context().Value(begunKey{}).(*trackedWork); ok && work.isAnsweredBy(w) {
 		work.out.markFinished()
 	}
 }

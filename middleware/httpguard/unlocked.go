@@ -20,6 +20,8 @@ import (
 // Unlike a direct call of the handler, it keeps the other rules of New. A shutdown waits for the handler, Error
 // does not claim that the request was not processed, and an unfinished response is replaced. For that the
 // Respond function is called a second time, with an error that matches guard.ErrLost.
+//
+// Like any middleware, a Respond function that reads the body first has to put a copy into r.Body.
 func ServeUnlocked(w http.ResponseWriter, r *http.Request, err error) {
 	f, offered := r.Context().Value(fallbackKey{}).(*fallback)
 	mayRun := offered && !f.used && !ended(r.Context())
@@ -53,15 +55,22 @@ func (f *fallback) offer(w http.ResponseWriter, r *http.Request, err error) {
 }
 
 func (f *fallback) serve(w http.ResponseWriter, r *http.Request) {
+	body := r.Body // The Respond function may have read and replaced it.
+	if _, inMemory := f.body.(*buffered); inMemory {
+		body = rewound(f.body)
+	}
 	ctx, _ := labelled(r)
 	ctx, done, err := f.route.locks.Track(ctx)
 	if err != nil {
-		f.route.refuse(w, r, f.body, err)
+		f.route.refuse(w, r, body, err)
 		return
 	}
 	defer done()
 	// The outage no longer keeps the work around the route from finishing. ErrHeld clears that and nothing else.
 	guard.ReportEnd(r.Context(), f.name, guard.ErrHeld)
-	x := f.route.newExchange(w, r, rewound(f.body))
+	if work, tracked := r.Context().Value(begunKey{}).(*trackedWork); tracked {
+		work.unlocked.Store(true)
+	}
+	x := f.route.newExchange(w, r, body)
 	x.answer(x.run(ctx))
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/http/httputil"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -147,5 +148,27 @@ func TestShutdownCutsAnUnlockedHandlerLikeAnyOther(t *testing.T) {
 			scripted("200 write outlive")(w, r)
 		}))
 		assert.Equal(t, "lost", problemIn(t, answers(t, route, payment(), 500)).Code)
+	})
+}
+
+func TestAnUnlockedHandlerGetsALargeBodyThatRespondHasPutBack(t *testing.T) {
+	withService(t, 1, func(t *testing.T, s *service) {
+		dumps := httpguard.Respond(func(w http.ResponseWriter, r *http.Request, refusal error) {
+			_, err := httputil.DumpRequest(r, true)
+			assert.NoError(t, err)
+			httpguard.ServeUnlocked(w, r, refusal)
+		})
+		route, body := httpguard.New(s.cutOff(), httpguard.Header("User"), dumps)(s.counting(mirror)), strings.Repeat("x", 70_000)
+		assert.Equal(t, len(body), answers(t, route, keyed(http.MethodPut, "/cart", body), 200).Body.Len())
+	})
+}
+
+func TestATrackedRequestWasProcessedOnceAHandlerHasRunUnlocked(t *testing.T) {
+	withService(t, 1, func(t *testing.T, s *service) {
+		g := s.cutOff()
+		answers(t, httpguard.Track(g)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			failOpen(g)(s.counting(scripted(""))).ServeHTTP(w, r)
+			httpguard.Error(w, r, guard.ErrUnavailable)
+		})), payment(), 500)
 	})
 }

@@ -99,27 +99,6 @@ func (w *writer) Write(p []byte) (int, error) {
 	return len(p), w.pass(p)
 }
 
-// ReadFrom leaves the copying to the original writer, which may use sendfile, unless the response is held back.
-func (w *writer) ReadFrom(src io.Reader) (int64, error) {
-	onlyWrite := struct{ io.Writer }{w}
-	original, ok := w.ResponseWriter.(io.ReaderFrom)
-	if !ok || !w.over {
-		return io.Copy(onlyWrite, src)
-	}
-	if w.status != 0 {
-		n, err := original.ReadFrom(src)
-		w.size += n
-		return n, err
-	}
-	// The first bytes set the implicit status, and a source that fails at once must leave it open.
-	first, err := io.Copy(onlyWrite, io.LimitReader(src, sniffLength))
-	if err != nil || first < sniffLength {
-		return first, err
-	}
-	rest, err := w.ReadFrom(src)
-	return first + rest, err
-}
-
 func hasBody(status int) bool {
 	return status != http.StatusNoContent && status != http.StatusNotModified
 }
@@ -253,6 +232,29 @@ func (w *writer) Unwrap() http.ResponseWriter { return hijacker{w} }
 type flusher struct{ *writer }
 
 func (w flusher) Flush() { _ = w.FlushError() } // Flusher has no way to tell
+
+type readerFrom struct{ *writer }
+
+// ReadFrom leaves the copying to the original writer, which may use sendfile, unless the response is held back.
+func (w readerFrom) ReadFrom(src io.Reader) (int64, error) {
+	onlyWrite := struct{ io.Writer }{w}
+	original, ok := w.ResponseWriter.(io.ReaderFrom)
+	if !ok || !w.over {
+		return io.Copy(onlyWrite, src)
+	}
+	if w.status != 0 {
+		n, err := original.ReadFrom(src)
+		w.size += n
+		return n, err
+	}
+	// The first bytes set the implicit status, and a source that fails at once must leave it open.
+	first, err := io.Copy(onlyWrite, io.LimitReader(src, sniffLength))
+	if err != nil || first < sniffLength {
+		return first, err
+	}
+	rest, err := w.ReadFrom(src)
+	return first + rest, err
+}
 
 type hijacker struct{ *writer }
 

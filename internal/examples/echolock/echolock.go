@@ -9,6 +9,9 @@ import (
 
 // On makes a middleware for routes of echo from one that httpguard.New or Track returned. Unlike
 // echo.WrapMiddleware it hands on the path values, and has errors answered under the lock.
+//
+// A handler that streams has to call WriteHeader, and not set Response.Status. The lock learns of that field only
+// at the first write, and after a cancellation takes it for a sign that the handler has finished.
 func On(lock func(http.Handler) http.Handler) echo.MiddlewareFunc {
 	return func(next echo.HandlerFunc) echo.HandlerFunc {
 		return func(c echo.Context) (err error) {

@@ -66,13 +66,15 @@ func exportBuffered(w http.ResponseWriter, r *http.Request) {
 
 func behindEcho(adapter echo.MiddlewareFunc, h echo.HandlerFunc) http.Handler {
 	router := echo.New()
-	router.POST("/", h, adapter)
+	router.Use(adapter)
+	router.POST("/", h)
 	return router
 }
 
 func behindGin(lock wrapper, h gin.HandlerFunc) http.Handler {
 	router := gin.New()
-	router.POST("/", ginlock.On(lock), h)
+	router.Use(ginlock.On(lock), gin.Recovery())
+	router.POST("/", h)
 	return router
 }
 
@@ -113,6 +115,9 @@ var exports = map[string]struct {
 	// Like older copies of echolock, WrapMiddleware lets echo call WriteHeader for the handler.
 	"echo's plain response": {[]int{200}, func(lock wrapper, _ int) http.Handler {
 		return behindEcho(echo.WrapMiddleware(lock), echo.WrapHandler(http.HandlerFunc(export)))
+	}},
+	"echo and a deferred Flush": {[]int{200}, func(lock wrapper, _ int) http.Handler {
+		return behindEcho(echolock.On(lock), echo.WrapHandler(http.HandlerFunc(exportBuffered)))
 	}},
 	"echo's Stream": {[]int{200, 201}, func(lock wrapper, status int) http.Handler {
 		return behindEcho(echolock.On(lock), func(c echo.Context) error {
