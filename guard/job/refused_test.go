@@ -91,8 +91,8 @@ func TestAfterAShutdownErrLostSaysWhetherTheFunctionHasRun(t *testing.T) {
 					ran := false
 					err = verb(tracked, g, func(ctx context.Context) error {
 						ran = true
-						<-tracked.Done()
-						return ctx.Err()
+						<-tracked.Done() // The context of a leader ends earlier.
+						return tracked.Err()
 					})
 					done()
 					time.Sleep(time.Minute)
