@@ -91,8 +91,9 @@ func TestAfterAShutdownErrLostSaysWhetherTheFunctionHasRun(t *testing.T) {
 					ran := false
 					err = verb(tracked, g, func(ctx context.Context) error {
 						ran = true
-						<-tracked.Done() // The context of a leader ends earlier.
-						return tracked.Err()
+						<-tracked.Done() // The context of a leader ends earlier, and any other a moment later.
+						<-ctx.Done()
+						return ctx.Err()
 					})
 					done()
 					time.Sleep(time.Minute)
