@@ -36,7 +36,8 @@ func All(ctx context.Context, names []Name, fn func(context.Context) error) erro
 		}
 		err = notBegun(names[0].name, err)
 		lost, _ := errors.AsType[*LostError](err)
-		if ctx.Err() != nil || !errors.Is(err, ErrLost) || lost != nil && lost.Reason == LostMaxHold {
+		reachedMaxHold := lost != nil && lost.Reason == LostMaxHold
+		if ctx.Err() != nil || !errors.Is(err, ErrLost) || reachedMaxHold {
 			return err
 		}
 		// A lock was lost while All waited for the others. No work is lost, so it starts over unless

@@ -144,8 +144,10 @@ func (r *rule) resolve() error {
 
 // findMethod checks the name of a method. Its descriptor is nil if the program has no generated code for the service.
 func findMethod(fullMethod string) (desc protoreflect.MethodDescriptor, _ error) {
-	service, method, ok := strings.Cut(strings.TrimPrefix(fullMethod, "/"), "/")
-	if !ok || fullMethod[0] != '/' || service == "" || method == "" || strings.Contains(method, "/") {
+	path, rooted := strings.CutPrefix(fullMethod, "/")
+	service, method, _ := strings.Cut(path, "/")
+	hasTwoParts := service != "" && method != "" && !strings.Contains(method, "/")
+	if !rooted || !hasTwoParts {
 		return nil, invalid("full method %q: want /package.Service/Method", fullMethod)
 	}
 	found, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service))

@@ -77,7 +77,8 @@ func (w *writer) cancelled() bool {
 func (w *writer) outdated() bool {
 	status := w.Status()
 	knownLength := status == http.StatusNoContent || status == http.StatusResetContent || w.Header().Get("Content-Length") != ""
-	return status/100 == 2 && !knownLength && !w.late && w.cancelled()
+	cancelledSince := !w.late && w.cancelled()
+	return status/100 == 2 && !knownLength && cancelledSince
 }
 
 // beginBody leaves an implicit 200 to the lock, which does not trust it if the handler is cut short.
