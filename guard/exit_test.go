@@ -2,6 +2,7 @@ package guard_test
 
 import (
 	"context"
+	"errors"
 	"runtime"
 	"sync"
 	"testing"
@@ -90,34 +91,46 @@ type badBackoff func()
 func (b badBackoff) NextBackOff() time.Duration { b(); return 0 }
 func (badBackoff) Reset()                       {}
 
-// A retry policy runs on a goroutine that is not its caller's. It once ended the process,
-// or blocked the whole Guard.
+// A retry policy runs on its caller's goroutine. A panic ends the schedule, and runtime.Goexit ends the
+// goroutine. Neither may end the process, block the Guard or leave the call in its queue.
 func TestABadRetryPolicyCostsItsOwnCallsOnly(t *testing.T) {
 	bug := func() { panic("a bug") }
-	for name, policy := range map[string]retry.Policy{
-		"panics at the start": func() retry.Backoff { bug(); return nil },
-		"panics later":        func() retry.Backoff { return badBackoff(bug) },
-		"exits at the start":  func() retry.Backoff { runtime.Goexit(); return nil },
-		"exits later":         func() retry.Backoff { return badBackoff(runtime.Goexit) },
+	for name, row := range map[string]struct {
+		policy retry.Policy
+		want   error
+	}{
+		"panics at the start": {func() retry.Backoff { bug(); return nil }, guard.ErrHeld},
+		"panics later":        {func() retry.Backoff { return badBackoff(bug) }, guard.ErrHeld},
+		"exits at the start":  {func() retry.Backoff { runtime.Goexit(); return nil }, errNotReturned},
+		"exits later":         {func() retry.Backoff { return badBackoff(runtime.Goexit) }, errNotReturned},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				store := newFaults()
 				poll(store)
 				g := newGuard(t, store)
-				bad := g.Class("bad", guard.Backoff(policy))
+				bad := g.Class("bad", guard.Backoff(row.policy))
 				rival(t, store, "bad/a", time.Minute)
+				good := startCall(t, g.Class("bad").Name("a"))
+				results := []error{errNotReturned, errNotReturned, errNotReturned}
 				var all sync.WaitGroup
-				for range 3 {
-					all.Go(func() { assert.Error(t, guard.Do(t.Context(), bad.Name("a"), nothing)) })
+				for i := range results {
+					all.Go(func() { results[i] = guard.Do(t.Context(), bad.Name("a"), nothing) })
 				}
 				all.Wait()
+				for _, err := range results {
+					assert.ErrorIs(t, err, row.want)
+				}
 				require.NoError(t, guard.Do(t.Context(), g.Name("b"), nothing))
+				require.NoError(t, (<-good).err, "a call for the same name with another policy")
+				assert.Zero(t, guard.Queues(g))
 				require.NoError(t, g.Close(t.Context()))
 			})
 		})
 	}
 }
+
+var errNotReturned = errors.New("the call has not returned")
 
 // A caller gives up in the moment in which the name becomes free, and tries again at once.
 // It once waited for what had been told before: up to the whole lease of the last holder.
