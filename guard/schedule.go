@@ -20,6 +20,9 @@ const shareFor = 250 * time.Millisecond
 // milliseconds has ended a lease when it is asked again.
 const pauseMargin = time.Millisecond
 
+// longestPause leaves room to add to a pause without an overflow.
+const longestPause = math.MaxInt64 / 2
+
 // Ten thousand calls that each woke up every 10 ms would keep Guard.mu from everybody else. So for each call
 // with a schedule beyond crowdFrom, all sleep for at least sleepPerWaiter more. That allows a large crowd about
 // 10,000 wake-ups a second.
@@ -202,18 +205,16 @@ func (s *schedule) nextPause() time.Duration {
 	if !s.stopped {
 		contain("a retry policy", func() {
 			if s.pauses == nil {
-				s.pauses = s.policy()
+				s.pauses = s.policy.Cap(longestPause)() // This also applies the rules of package retry to a foreign schedule.
 			}
-			if s.pauses != nil {
-				pause = s.pauses.NextBackOff()
-			}
+			pause = s.pauses.NextBackOff()
 		})
 	}
 	s.stopped = pause < 0
 	if s.stopped {
 		return retry.Stop
 	}
-	return min(pause, math.MaxInt64/2) + pauseMargin
+	return pause + pauseMargin
 }
 
 // settleLastAttempt ends c's wait if its last attempt is known to have failed. Otherwise the next answer decides.

@@ -52,10 +52,27 @@ const minPause = time.Millisecond
 func (p Policy) start() Backoff {
 	if p != nil {
 		if b := p(); b != nil {
+			completeLiteral(b)
 			return b
 		}
 	}
 	return &backoff.StopBackOff{}
+}
+
+// completeLiteral fills in what a literal of backoff.ExponentialBackOff has left out. After MaxElapsedTime
+// that type returns its field Stop, so a zero there would turn the end of the schedule into a busy loop.
+func completeLiteral(b Backoff) {
+	literal, ok := b.(*backoff.ExponentialBackOff)
+	if !ok {
+		return
+	}
+	if literal.Clock == nil {
+		literal.Clock = backoff.SystemClock
+	}
+	if literal.Stop == 0 {
+		literal.Stop = Stop
+		literal.Reset()
+	}
 }
 
 // From makes a Policy of a backoff/v4 schedule. f must return a new value each
@@ -63,6 +80,11 @@ func (p Policy) start() Backoff {
 // resets what it gets. Limits set on the value hold: note that
 // backoff.NewExponentialBackOff stops after 15 minutes unless told otherwise. If
 // f is nil or returns nil, the Policy allows no further attempt.
+//
+// A literal of backoff.ExponentialBackOff may leave out the fields Stop and Clock.
+// From cannot reach a literal inside another backoff, such as backoff.WithMaxRetries
+// or backoff.WithContext. Set both fields there, or use [Policy.Attempts] in place
+// of the wrapper: without Stop, the pauses drop to 1 ms after MaxElapsedTime.
 func From(f func() backoff.BackOff) Policy {
 	return Policy(func() Backoff {
 		if f == nil {
@@ -72,6 +94,7 @@ func From(f func() backoff.BackOff) Policy {
 		if b == nil {
 			return nil
 		}
+		completeLiteral(b)
 		b.Reset() // a literal of backoff/v4 has no interval before
 		return b
 	}).each(func(d time.Duration) time.Duration { return d })
