@@ -89,6 +89,7 @@ func (q *queue) recordAnswer(err error) {
 	switch {
 	case refused:
 		in.answer, in.silent = err, time.Time{}
+		q.requests.refusals++
 		q.recordRemoteHolder()
 		if held.Wake == nil && in.request.Queue {
 			q.setObstacle(heldPolling)

@@ -37,6 +37,15 @@ type queue struct {
 type requestCount struct {
 	sent     int
 	answered int // It is the number of the last request that was granted, was refused or has failed.
+	contention
+}
+
+// contention counts the signs that a name is in use. A call compares two readings to learn what has
+// kept it out between them.
+type contention struct {
+	refusals int // The store has refused this many requests.
+	permits  int // It has granted this many permits to calls of the queue.
+	turns    int // This many exclusive holders of the queue have left the name.
 }
 
 // ensureQueue returns the queue of c's name, and makes one if c has been alone. It is nil if c has not entered.
@@ -168,6 +177,7 @@ func (q *queue) grant(c *call, g grant) {
 		return
 	}
 	c.hold(g.term, renew.Now())
+	q.requests.permits++
 	q.permits = min(q.permits+1, maxPermits)
 	q.moveOn() // A permit keeps nobody out, so the next call may get one too.
 }
@@ -215,7 +225,8 @@ func (q *queue) moveOn() {
 		q.inquiry = &inquiry{}
 	}
 	if previous != nil {
-		q.inquiry.released, q.inquiry.releasedToken = time.Now(), previous.lease.Token
+		q.requests.turns++
+		q.inquiry.releasedToken = previous.lease.Token
 		q.recordVacancy()
 	}
 	q.core.backgroundLocked(q.serve)

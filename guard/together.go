@@ -91,6 +91,7 @@ func (q *queue) admitFirst(r Request, g grant) bool {
 	q.dismiss(c, nil)
 	c.accept(&g.lease)
 	c.attempts++
+	q.requests.permits++
 	c.hold(g.term, renew.Now())
 	return true
 }

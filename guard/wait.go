@@ -3,13 +3,12 @@ package guard
 import (
 	"container/list"
 	"context"
-	"errors"
 	"time"
 )
 
 // This file is the life of a call that has to wait, from top to bottom: the call joins the queue of its
-// name, sleeps until it gets the lease or has to give up, and then begins its work or says why not. It
-// does all that on the caller's goroutine.
+// name, sleeps until it gets the lease or has to give up, and then begins its work or says why not
+// (reason.go). It does all that on the caller's goroutine.
 //
 // A waiting call sends no request. It follows its own schedule (schedule.go) and books requests, which
 // the queue sends for all its calls (ask.go). Guard.mu is held, except in awaitLease, await and sleep.
@@ -147,85 +146,4 @@ func (w *waiter) sleep(ctx context.Context, until time.Time) {
 	case <-alarm:
 	case <-ctx.Done():
 	}
-}
-
-// lastAnswer returns what is known to keep the waiting call c out, or nil. An outage counts only if a
-// request has failed since c joined.
-func (q *queue) lastAnswer(c *call) error {
-	if q.obstacle == storeDown && q.requests.answered > c.waiter.before.answered {
-		return q.inquiry.answer
-	}
-	if held := q.knownHolder(c); held != nil {
-		return held
-	}
-	return nil
-}
-
-// knownHolder describes the holder for c. It returns nil if none is known to have kept c out.
-func (q *queue) knownHolder(c *call) *HeldError {
-	if h := q.holder; h != nil {
-		ended := h.began.Add(h.ended)
-		onlyReleasing := h.done && (!c.began.Before(ended) || time.Since(ended) >= silentFor)
-		if onlyReleasing {
-			return nil
-		}
-		return c.heldBy(q.holderState())
-	}
-	in := q.inquiry
-	held, refused := errors.AsType[*HeldError](in.answer)
-	outdated := !in.silent.IsZero() && in.silent.Before(c.began) // The store has been silent for all of c's time.
-	if refused && !outdated {
-		state := held.State
-		state.RetryIn = max(0, state.RetryIn-time.Since(in.answeredAt))
-		return c.heldBy(state)
-	}
-	justReleased := in.released.After(c.began) && time.Since(in.released) < tryLimit
-	if justReleased && q.obstacle != storeDown { // The next answer is on its way.
-		return c.heldBy(State{Name: q.name})
-	}
-	return nil
-}
-
-// over returns the error of a call whose wait is over. last is the store's last answer, or nil.
-func (c *call) over(last error) error {
-	if last == nil && !errors.Is(c.ctx.Err(), context.Canceled) {
-		last = c.noAnswer()
-	} else {
-		last = c.explain(last)
-	}
-	if c.ctx.Err() != nil {
-		return ended(c.ctx, c.name, last)
-	}
-	return last
-}
-
-// noAnswer returns what a call reports about the store if its time ran out before any answer. That is nil
-// if the caller's deadline may merely have ended during an ordinary round trip. Guard.mu is held.
-func (c *call) noAnswer() error {
-	g := c.guard
-	if o := g.renewer.Overload(); o != nil { // Its request was queued behind the renewals.
-		return c.explain(&overloadError{c.name, o})
-	}
-	proven := g.provesOutage(c.ctx, c.queue.owedSince(), silentFor)
-	if !proven && c.ctx.Err() != nil {
-		return nil //nolint:nilerr // The caller reports the error of the context.
-	}
-	return &outageError{name: c.name, address: g.address, took: time.Since(c.began), unproven: !proven}
-}
-
-// explain turns an answer of the store into an error of c, with the time that c has spent.
-func (c *call) explain(answer error) error {
-	if held, refused := errors.AsType[*HeldError](answer); refused {
-		return c.heldBy(held.State)
-	}
-	if again(answer) {
-		return c.guard.outage(c.name, c.began, answer)
-	}
-	return answer
-}
-
-func (c *call) heldBy(holder State) *HeldError {
-	held := &HeldError{State: holder, Waited: time.Since(c.began), Attempts: int(c.attempts)}
-	held.fillServerTime()
-	return held
 }

@@ -1,0 +1,206 @@
+package guard_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
+	"github.com/holdfast-go/holdfast/retry"
+)
+
+// acrossLink returns a healthy store whose acquisitions and releases each take the time that trip returns.
+func acrossLink(store guard.Store, trip func() time.Duration) *faults {
+	travel := func(ctx context.Context) error {
+		select {
+		case <-time.After(trip()):
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return &faults{
+		Store: store,
+		acquire: func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+			if err := travel(ctx); err != nil {
+				return guard.Lease{}, err
+			}
+			return store.Acquire(ctx, r)
+		},
+		release: func(ctx context.Context, l guard.Lease) error {
+			if err := travel(ctx); err != nil {
+				return err
+			}
+			return store.Release(ctx, l)
+		},
+	}
+}
+
+func always(d time.Duration) func() time.Duration { return func() time.Duration { return d } }
+
+func TestNoLongWaitOnAHealthyStoreEndsInAnOutage(t *testing.T) {
+	for kind, choose := range map[string]func(dice) []guard.Option{
+		"exclusive": func(dice) []guard.Option { return nil },
+		"counted":   func(d dice) []guard.Option { return []guard.Option{guard.AtMost(2 + d.IntN(9))} },
+		"shared":    func(dice) []guard.Option { return []guard.Option{guard.Shared()} },
+	} {
+		t.Run(kind, func(t *testing.T) {
+			held := 0
+			for seed := range tier.Size(uint64(30)) {
+				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+					d := dice{rand.New(rand.NewPCG(seed, seeded.Seed()))}
+					bubble(t, func(t *testing.T) { held += playOverload(t, d, choose(d)) })
+				})
+			}
+			t.Logf("%d waits ran out", held)
+			assert.Greater(t, held, tier.Size(500), "too few waits ran out to show anything")
+		})
+	}
+}
+
+// playOverload makes more calls for one name than can be served, each with a limit of at least 100 round
+// trips. It returns how many have ended with ErrHeld.
+func playOverload(t *testing.T, d dice, kind []guard.Option) int {
+	t.Helper()
+	trip := []time.Duration{time.Millisecond, 10 * time.Millisecond, 400 * time.Millisecond, 1500 * time.Millisecond}[d.IntN(4)]
+	jitter, store := seeded.New(), memstore.New()
+	replicas := make([]*guard.Guard, 1+d.IntN(3))
+	for i := range replicas {
+		link := acrossLink(store, func() time.Duration { return trip - jitter.Duration(trip/2) })
+		replicas[i] = newGuard(t, link, guard.TTL(time.Hour), guard.ReleaseWithin(time.Minute))
+	}
+	arrivals := []time.Duration{trip, 100 * trip, 500 * trip}[d.IntN(3)]
+	longestWork := []time.Duration{1, 5 * trip, 100 * trip}[d.IntN(3)]
+	writersInTen := []int{0, 1, 5}[d.IntN(3)]
+
+	var calls sync.WaitGroup
+	var held atomic.Int32
+	for range 300 {
+		n := replicas[d.IntN(len(replicas))].Name("a")
+		if d.IntN(10) >= writersInTen {
+			n = n.With(kind...)
+		}
+		if d.IntN(4) == 0 {
+			n = n.With(guard.WaitBy(retry.Constant(30 * trip)))
+		}
+		arrival, work, limit, byDeadline := d.upTo(arrivals), d.upTo(longestWork), 100*trip+d.upTo(20*trip), d.IntN(2) == 0
+		calls.Go(func() {
+			time.Sleep(arrival)
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			if !byDeadline {
+				ctx, n = t.Context(), n.Wait(limit)
+			}
+			if err := guard.Do(ctx, n, lasting(work)); err != nil {
+				held.Add(1)
+				assert.ErrorIs(t, err, guard.ErrHeld, "round trip: %v", trip)
+				assert.NotErrorIs(t, err, guard.ErrUnavailable, "round trip: %v", trip)
+			}
+		})
+	}
+	calls.Wait()
+	time.Sleep(time.Hour) // The abandoned positions are given back.
+	for _, g := range replicas {
+		require.NoError(t, g.Close(t.Context()))
+	}
+	return int(held.Load())
+}
+
+// behindPermits returns the error of a call that waits behind 200 others for one of two permits. The store
+// refuses nobody: it grants a permit every 10 ms, and freezes after the given time.
+func behindPermits(t *testing.T, limit guard.Option, freezeAfter time.Duration) error {
+	t.Helper()
+	link := acrossLink(memstore.New(), always(10*time.Millisecond))
+	link.release = nil
+	g := newGuard(t, link, guard.AtMost(2))
+	for range 200 {
+		startCall(t, g.Name("a"))
+	}
+	freeze := time.AfterFunc(freezeAfter, func() { link.mode.Store(frozen) })
+	err := guard.Do(t.Context(), g.With(limit).Name("a"), nothing)
+	freeze.Stop()
+	link.mode.Store(passes)
+	time.Sleep(time.Minute)
+	require.NoError(t, g.Close(t.Context()))
+	return err
+}
+
+func TestAWaitBehindGrantedPermitsIsContentionUnlessTheStoreFallsSilent(t *testing.T) {
+	const ms = time.Millisecond
+	for name, row := range map[string]struct {
+		limit       guard.Option
+		freezeAfter time.Duration
+		want        error
+	}{
+		"a healthy store":               {guard.Wait(1005 * ms), time.Hour, guard.ErrHeld},
+		"NoWait":                        {guard.NoWait(), time.Hour, guard.ErrHeld},
+		"a stall at the end":            {guard.Wait(1005 * ms), 605 * ms, guard.ErrHeld},
+		"silence for most of the wait":  {guard.Wait(1005 * ms), 405 * ms, guard.ErrUnavailable},
+		"NoWait and silence":            {guard.NoWait(), 405 * ms, guard.ErrUnavailable},
+		"a second of silence, any wait": {guard.Wait(2900 * ms), 1805 * ms, guard.ErrUnavailable},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) { assert.ErrorIs(t, behindPermits(t, row.limit, row.freezeAfter), row.want) })
+		})
+	}
+}
+
+func TestTryDoesNotSkipItsWorkOnASlowLinkWhilePermitsAreFree(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		g := newGuard(t, acrossLink(memstore.New(), always(450*time.Millisecond)), guard.AtMost(10), guard.NoWait())
+		var ends []<-chan callEnd
+		for range 5 {
+			ends = append(ends, startCall(t, g.Name("a")))
+		}
+		(<-ends[1]).is(t, nil, 1350*time.Millisecond)
+		(<-ends[4]).is(t, guard.ErrUnavailable, time.Second)
+		time.Sleep(time.Minute)
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
+// The holder's release gives up after 2 s. That once passed for a name that had just been in use.
+func TestACallBehindAnUnansweredReleaseReportsTheOutage(t *testing.T) {
+	for _, limit := range []guard.Option{guard.NoWait(), guard.Wait(time.Second)} {
+		bubble(t, func(t *testing.T) {
+			store := newFaults()
+			g := newGuard(t, store)
+			go func() {
+				_ = guard.Do(t.Context(), g.Name("a"), func(context.Context) error { store.mode.Store(frozen); return nil })
+			}()
+			time.Sleep(1500 * time.Millisecond)
+			(<-startCall(t, g.With(limit).Name("a"))).is(t, guard.ErrUnavailable, time.Second)
+			store.mode.Store(passes)
+			time.Sleep(time.Minute)
+			require.NoError(t, g.Close(t.Context()))
+		})
+	}
+}
+
+func TestAWaitThatEndsBetweenTwoHoldersIsContention(t *testing.T) {
+	const trip = 2 * time.Second
+	for name, limit := range map[string]time.Duration{"during the release": time.Minute + trip/2, "after it": time.Minute + 7*trip/4} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				g := newGuard(t, acrossLink(memstore.New(), always(trip)), guard.TTL(time.Hour), guard.ReleaseWithin(time.Minute))
+				lock, err := guard.Acquire(t.Context(), g.Name("a"))
+				require.NoError(t, err)
+				end := startCall(t, g.Name("a").Wait(limit))
+				time.Sleep(time.Minute)
+				require.NoError(t, lock.Release())
+				(<-end).is(t, guard.ErrHeld, limit)
+				require.NoError(t, g.Close(t.Context()))
+			})
+		})
+	}
+}
