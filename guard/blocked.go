@@ -4,7 +4,7 @@ import "errors"
 
 // This file counts the calls that an observed holder keeps out, for [Outcome]. Guard.mu is held.
 
-// sharedName has what a queue would know about the observed holders of a name's permits. No queue tracks
+// sharedName has what a queue would know about the holders of a name's permits. No queue tracks
 // those, and the one through which they came may be gone.
 type sharedName struct {
 	holders int32
@@ -15,7 +15,7 @@ func (c *call) isObservedSharer() bool { return c.seen != nil && c.guard.policy.
 
 // addSharer is called when c's work begins.
 func (g *core) addSharer(c *call) {
-	if !c.isObservedSharer() {
+	if c.guard.policy.places == 0 {
 		return
 	}
 	if g.shared == nil {
@@ -24,11 +24,13 @@ func (g *core) addSharer(c *call) {
 	name := g.shared[c.name]
 	name.holders++
 	g.shared[c.name] = name
-	c.seen.blocked = -name.refused // finishBlocking adds the count at the end.
+	if c.seen != nil {
+		c.seen.blocked = -name.refused // finishBlocking adds the count at the end.
+	}
 }
 
 func (g *core) removeSharer(c *call) {
-	if !c.isObservedSharer() {
+	if c.guard.policy.places == 0 {
 		return
 	}
 	name := g.shared[c.name]

@@ -48,6 +48,9 @@ type schedule struct {
 	step    step
 	attempt time.Time // The present attempt began then, or the next one will.
 	request int       // Requests from this number on answer the present attempt.
+
+	extra  time.Time  // An extra attempt interrupts the present pause then, unless it is zero.
+	before contention // It is the queue's count when this run began. Only the schedule for a holder has it.
 }
 
 // step is what a schedule is waiting for.
@@ -98,7 +101,7 @@ func (c *call) schedule() *schedule {
 		return nil
 	}
 	if all.forHolder == nil {
-		all.forHolder = &schedule{policy: policy, attempt: c.began, request: firstRequest}
+		all.forHolder = &schedule{policy: policy, attempt: c.began, request: firstRequest, before: c.waiter.before.contention}
 	}
 	return all.forHolder
 }
@@ -118,8 +121,11 @@ func (c *call) followSchedule() time.Time {
 				q.bookShared(c)
 			}
 		case stepPause:
+			if reached(s.extra) {
+				c.makeExtraAttempt(s)
+			}
 			if !reached(s.attempt) {
-				return s.attempt
+				return earliest(s.extra, s.attempt)
 			}
 			c.beginAttempt(s)
 		case stepAsk, stepAssume:
@@ -143,12 +149,18 @@ func (c *call) beginAttempt(s *schedule) {
 	if !q.polls() {
 		return
 	}
+	c.bookAttempt()
+	if reached(q.inquiry.due) && !q.inquiry.inFlight {
+		s.step = stepAsk
+	}
+}
+
+// bookAttempt books a request for now if c is first, and otherwise one that others can share.
+func (c *call) bookAttempt() {
+	q := c.queue
 	q.bookShared(c)
 	if c == q.first() {
 		q.bookNow()
-	}
-	if reached(q.inquiry.due) && !q.inquiry.inFlight {
-		s.step = stepAsk
 	}
 }
 
@@ -169,7 +181,7 @@ func (c *call) attemptEnd(s *schedule) time.Time {
 // once, unless the queue polls at c's pace.
 func (c *call) beginPause(s *schedule) {
 	q := c.queue
-	atLeast, perAttempt := time.Duration(c.guard.scheduled-crowdFrom)*sleepPerWaiter, time.Duration(0)
+	atLeast, perAttempt := c.guard.crowdPause(), time.Duration(0)
 	if q.polls() {
 		perAttempt = q.inquiry.took
 		if c == q.first() {
@@ -191,12 +203,21 @@ func (c *call) beginPause(s *schedule) {
 		return
 	}
 	s.step, s.attempt = stepPause, time.Now().Add(sleep)
-	if skips && c.isWaiting() {
+	if !c.isWaiting() {
+		return
+	}
+	s.extra = c.planExtraAttempt(s.attempt)
+	if skips {
 		q.pollUntil = latest(q.pollUntil, s.attempt)
 		if q.polls() {
 			q.bookShared(c)
 		}
 	}
+}
+
+// crowdPause is the shortest sleep of a call with a schedule. It is not positive unless there is a crowd.
+func (g *core) crowdPause() time.Duration {
+	return time.Duration(g.scheduled-crowdFrom) * sleepPerWaiter
 }
 
 // nextPause returns the policy's next pause, or retry.Stop. A policy that panics allows no further attempt.
@@ -217,27 +238,6 @@ func (s *schedule) nextPause() time.Duration {
 	return pause + pauseMargin
 }
 
-// settleLastAttempt ends c's wait if its last attempt is known to have failed. Otherwise the next answer decides.
-func (c *call) settleLastAttempt() {
-	q := c.queue
-	switch {
-	case q.holder != nil && !q.holder.done:
-		q.withdraw(c, c.heldBy(q.holderState()))
-	case q.holder != nil || q.inquiry.answer == nil: // A release or a request is on its way.
-		q.listen(c)
-	case c.isAttemptAnswered():
-		q.withdraw(c, c.explain(q.inquiry.answer))
-	default: // The last request is older than the attempt, and the obstacle may have gone since.
-		q.listen(c)
-		q.bookNow()
-	}
-}
-
-func (c *call) isScheduleOver() bool {
-	s := c.schedule()
-	return s != nil && s.step == stepLast
-}
-
 // isAttemptAnswered reports whether the last answer is that of a request from after c's present attempt began.
 func (c *call) isAttemptAnswered() bool {
 	if s := c.schedule(); s != nil {
@@ -254,8 +254,7 @@ func (q *queue) polls() bool {
 // bookShared books a request that others can share, early enough for its answer to reach c.
 func (q *queue) bookShared(c *call) {
 	q.book(q.inquiry.sentAt.Add(shareFor))
-	deadline, _ := c.ctx.Deadline()
-	if limit := earliest(deadline, c.waitLimit()); !limit.IsZero() {
+	if limit := c.giveUpAt(); !limit.IsZero() {
 		q.book(time.Now().Add(time.Until(limit)/2 - q.inquiry.took))
 	}
 }

@@ -48,6 +48,7 @@ func TestWhichScheduleEndsTheWaitForAHolder(t *testing.T) {
 		options []guard.Option
 		after   time.Duration
 	}{
+		"WaitBy on a Redlock":      {true, []guard.Option{guard.WaitBy(threeTries)}, threeTriesTake},
 		"WaitBy":                   {false, []guard.Option{guard.WaitBy(threeTries)}, threeTriesTake},
 		"WaitBy for a permit":      {false, []guard.Option{guard.WaitBy(threeTries), guard.AtMost(1)}, threeTriesTake},
 		"WaitBy with one attempt":  {false, []guard.Option{guard.WaitBy(threeTries.Attempts(1))}, 0},
@@ -72,8 +73,12 @@ func TestWhichScheduleEndsTheWaitForAHolder(t *testing.T) {
 						ends = append(ends, startCall(t, g.Name("a")))
 						time.Sleep(7 * time.Millisecond)
 					}
+					after := row.after
+					if local && name == "Backoff on a Redlock" { // Behind a holder of its own Guard only Wait ends it.
+						after = time.Minute
+					}
 					for _, end := range ends {
-						(<-end).is(t, guard.ErrHeld, row.after)
+						(<-end).is(t, guard.ErrHeld, after)
 					}
 					require.NoError(t, lock.Release())
 					require.NoError(t, g.Close(t.Context()))

@@ -21,8 +21,9 @@ type waiter struct {
 	alarm     *time.Timer   // It belongs to the caller's goroutine.
 	err       error         // It says why the wait has ended without a lease.
 
-	before    requestCount // The queue had come this far when the call joined.
-	schedules *schedules   // It is nil for the default back-off, which the queue runs for all such calls.
+	askedExtra bool         // It has had its extra attempt, see planExtraAttempt.
+	before     requestCount // The queue had come this far when the call joined.
+	schedules  *schedules   // It is nil for the default back-off, which the queue runs for all such calls.
 }
 
 func (c *call) isWaiting() bool { return c.waiter != nil && c.waiter.position != nil }
@@ -124,6 +125,12 @@ func (c *call) waitLimit() time.Time {
 		return time.Time{}
 	}
 	return latest(c.began, c.queue.inquiry.silent).Add(downFor)
+}
+
+// giveUpAt returns the earlier of c's deadline and its [call.waitLimit], or zero if it has neither.
+func (c *call) giveUpAt() time.Time {
+	deadline, _ := c.ctx.Deadline()
+	return earliest(deadline, c.waitLimit())
 }
 
 // sleep returns when the call is notified, when ctx ends, or at until unless that is zero.
