@@ -20,7 +20,7 @@ type core struct {
 	acquiring, releasing renew.Gate
 	latency              atomic.Int64 // of the last acquisition that the store answered, in ns
 	steadyLatency        atomic.Int64 // It is the lower of the last two, so that one slow answer hides no outage.
-	unanswered           unanswered
+	evidence             evidence
 	hasSaved             atomic.Bool     // The Saver has accepted a lease, so no layer hides leases from it.
 	closed               <-chan struct{} // since Close or Shutdown was called
 	end                  context.CancelFunc
@@ -37,6 +37,7 @@ type core struct {
 	undos    []undo                 // the last one is next
 	sending  map[string]string      // the names of the undos that are on their way, by owner
 	undoing  int                    // goroutines that work on undos
+	probing  int                    // This many goroutines send one release each, see probeLocked.
 	stage    stage
 	stopping int           // calls of ShutdownWith whose servers may still accept requests
 	idle     chan struct{} // closed when busy falls to 0 after Close or Shutdown; nil before them

@@ -29,14 +29,14 @@ func (g *core) insist(ctx context.Context, name string, request func(context.Con
 			limit *= 2
 			last = moreTelling(last, g.outage(name, began, nil))
 		case !curable(err):
-			g.unanswered.reset()
+			g.evidence.noteAnswer(name)
 			return err
 		default:
 			last = moreTelling(last, err)
 			pause(ctx, min(rest, time.Until(end)))
 		}
 	}
-	if last != nil || errors.Is(ctx.Err(), context.DeadlineExceeded) && g.provesOutage(ctx, began, tryLimit) {
+	if last != nil || errors.Is(ctx.Err(), context.DeadlineExceeded) && g.provesOutage(ctx, name, began, tryLimit) {
 		last = g.outage(name, began, last)
 	}
 	return ended(ctx, name, last)

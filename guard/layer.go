@@ -3,7 +3,8 @@ package guard
 import "slices"
 
 // Layer adds behaviour to a Store, for example faults in a test. Requests of [Inspector] and
-// [Saver] bypass a layer that does not implement them, so one that changes names should.
+// [Saver] bypass a layer that does not implement them, so one that changes names should. The same
+// holds for the optional method Shard of a [Store].
 type Layer func(next Store) Store
 
 // Stack puts layers around base. The first one listed is the outermost; a nil layer is skipped.

@@ -66,7 +66,7 @@ func (c *call) noAnswer() error {
 	if keptOut { // A brief stall is not the reason for a wait that was mostly spent behind others.
 		usual = min(max(silentFor, time.Since(c.began)/2), tryLimit)
 	}
-	proven := g.provesOutage(c.ctx, c.queue.owedSince(), usual)
+	proven := g.provesOutage(c.ctx, c.name, c.queue.owedSince(), usual)
 	if !proven && keptOut {
 		return c.heldBy(State{Name: c.name})
 	}

@@ -5,60 +5,27 @@ import (
 	"context"
 	"errors"
 	"os"
-	"sync"
-	"sync/atomic"
 	"time"
 )
 
 // silentFor is how long a healthy store may take to answer, unless the link is slow.
 const silentFor = 250 * time.Millisecond
 
-// unanswered adds up how long callers have waited in vain since the store's last answer. Without the sum,
-// callers with short deadlines could never tell a frozen store from a healthy one.
-type unanswered struct {
-	total atomic.Int64 // in ns
-
-	mu      sync.Mutex
-	counted time.Time // Waits overlap, and the time up to here is already in total.
-}
-
-// add counts a wait, and returns the new sum.
-func (u *unanswered) add(from, until time.Time) time.Duration {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if from.Before(u.counted) {
-		from = u.counted
-	}
-	if until.After(from) {
-		u.counted = until
-		u.total.Add(int64(until.Sub(from)))
-	}
-	return time.Duration(u.total.Load())
-}
-
-// reset is called for each answer, so it writes only if it has to.
-func (u *unanswered) reset() {
-	if u.total.Load() != 0 {
-		u.total.Store(0)
-	}
-}
-
 // noteLatency records that the store has answered an acquisition after trip.
 func (g *core) noteLatency(trip time.Duration) {
 	previous := time.Duration(g.latency.Swap(int64(trip)))
 	g.steadyLatency.Store(int64(min(cmp.Or(previous, trip), trip)))
-	g.unanswered.reset()
 }
 
-// provesOutage notes that the caller with ctx gives up on an answer that the store has owed since a
-// time. It reports whether the store has been silent for as long as a healthy one would not be:
+// provesOutage notes that the caller with ctx gives up on an answer about name that the store has owed
+// since a time. It reports whether the store has been silent for as long as a healthy one would not be:
 // usual, or more on a slow link.
-func (g *core) provesOutage(ctx context.Context, since time.Time, usual time.Duration) bool {
+func (g *core) provesOutage(ctx context.Context, name string, since time.Time, usual time.Duration) bool {
 	until := time.Now()
 	if deadline, ok := ctx.Deadline(); ok && deadline.Before(until) {
 		until = deadline // On a busy machine the caller wakes up late, which is not the store's fault.
 	}
-	silence := max(until.Sub(since), g.unanswered.add(since, until))
+	silence := max(until.Sub(since), g.evidence.noteWait(name, since, until))
 	return silence >= max(usual, min(3*time.Duration(g.steadyLatency.Load()), answerIn))
 }
 

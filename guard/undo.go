@@ -46,6 +46,34 @@ func (g *core) undoLocked(l Lease, since time.Time) {
 	}
 }
 
+// probeLocked abandons the owner of a request that was cut off before any answer. Its release shows whether
+// the name's shard is down or the caller was merely impatient, so it must not queue behind those of a dead
+// shard. If it fails, it joins them.
+func (g *core) probeLocked(l Lease) {
+	since := time.Now()
+	wouldQueue := g.undoing > 0 && g.stage == serving
+	if !wouldQueue || g.probing >= undoers || g.evidence.awaitsRelease(l.Name) {
+		g.undoLocked(l, since)
+		return
+	}
+	g.probing++
+	g.sending[l.Owner] = l.Name
+	g.backgroundLocked(func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		err := errExited
+		defer func() {
+			g.probing--
+			if released(err) {
+				g.noteLocked(&l, err)
+			} else {
+				g.undoLocked(l, since)
+			}
+		}()
+		err = g.undoNow(l, since.Add(answerIn))
+	})
+}
+
 // undoAll works on the list until it is empty, or until another goroutine is enough. What
 // was tried in vain has to wait until all others were tried: its server may be the only
 // one that is down.
@@ -107,7 +135,7 @@ func (g *core) hurries() bool { return g.stage >= hurrying && g.undoing < 256 }
 // noteLocked takes the final answer to a release. Close needs to know that the store still answers,
 // and which releases have failed for good, as on a client that was closed.
 func (g *core) noteLocked(l *Lease, err error) {
-	g.unanswered.reset()
+	g.evidence.noteAnswer(l.Name)
 	if g.stage != serving {
 		g.answered = time.Now()
 	}
@@ -122,6 +150,7 @@ func (g *core) undoNow(l Lease, by time.Time) error {
 	defer delete(g.sending, l.Owner)
 	g.mu.Unlock()
 	defer g.mu.Lock()
+	g.evidence.noteRelease(l.Name)
 	ctx, cancel := context.WithTimeout(untraced.Background, min(g.attemptLimit(undoAnswer), time.Until(by)))
 	defer cancel()
 	return g.store.Release(ctx, l)
