@@ -211,6 +211,68 @@ func TestBackoffStillEndsAWaitThatHasNoOtherBound(t *testing.T) {
 	})
 }
 
+// contested returns a polled store, and a function with which another process takes the next turn for a time.
+func contested(base guard.Store) (store *faults, rivalHoldsFor func(time.Duration)) {
+	var rivalUntil atomic.Int64
+	store = &faults{Store: base}
+	store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+		if time.Now().UnixNano() < rivalUntil.Load() {
+			return guard.Lease{}, &guard.HeldError{}
+		}
+		return base.Acquire(ctx, r)
+	}
+	return store, func(d time.Duration) { rivalUntil.Store(time.Now().Add(d).UnixNano()) }
+}
+
+func TestAPermitForTheCallInFrontRestartsABackoff(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store, rivalHoldsFor := contested(memstore.New())
+		n := newGuard(t, store, guard.AtMost(1), guard.Backoff(threeTries), guard.Wait(time.Minute)).Name("a")
+		rivalHoldsFor(400 * time.Millisecond)
+		grant := store.acquire
+		store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+			lease, err := grant(ctx, r)
+			if err == nil {
+				rivalHoldsFor(time.Second)
+			}
+			return lease, err
+		}
+		first, second := startCall(t, n), startCall(t, n)
+		require.NoError(t, (<-first).err)
+		require.NoError(t, (<-second).err)
+	})
+}
+
+func TestThePauseBeforeARestartHasAnExtraAttempt(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store, rivalHoldsFor := contested(memoryStore(t, true))
+		g := newGuard(t, store, guard.Backoff(threeTries.Attempts(1)))
+		lock, err := guard.Acquire(t.Context(), g.Name("a"))
+		require.NoError(t, err)
+		end := startCall(t, g.Name("a").Wait(900*time.Millisecond))
+		time.Sleep(700 * time.Millisecond) // The next restart is at 750 ms.
+		rivalHoldsFor(100 * time.Millisecond)
+		require.NoError(t, lock.Release())
+		(<-end).is(t, nil, 825*time.Millisecond)
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
+func TestBackoffEndsAnOutageAfterAHolderOfItsOwnGuard(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := &faults{Store: memoryStore(t, true)}
+		g := newGuard(t, store, guard.Backoff(threeTries), guard.Wait(time.Minute))
+		lock, err := guard.Acquire(t.Context(), g.Name("a"))
+		require.NoError(t, err)
+		end := startCall(t, g.Name("a"))
+		time.Sleep(5 * time.Second)
+		store.acquire = func(context.Context, guard.Request) (guard.Lease, error) { return guard.Lease{}, broken() }
+		require.NoError(t, lock.Release())
+		(<-end).is(t, guard.ErrUnavailable, 5*time.Second+threeTriesTake)
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
 func TestTimeBehindAHolderOfItsOwnGuardDoesNotUseUpABackoff(t *testing.T) {
 	for name, row := range map[string]struct {
 		rivalStays time.Duration
@@ -218,20 +280,13 @@ func TestTimeBehindAHolderOfItsOwnGuardDoesNotUseUpABackoff(t *testing.T) {
 	}{"the rival leaves soon": {time.Second, nil}, "the rival stays": {time.Hour, guard.ErrHeld}} {
 		for holdFor := 10 * time.Second; holdFor < 12*time.Second; holdFor += 130 * time.Millisecond {
 			bubble(t, func(t *testing.T) {
-				var rivalUntil atomic.Int64
-				store := &faults{Store: memoryStore(t, true)}
-				store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
-					if time.Now().UnixNano() < rivalUntil.Load() {
-						return guard.Lease{}, &guard.HeldError{}
-					}
-					return store.Store.Acquire(ctx, r)
-				}
+				store, rivalHoldsFor := contested(memoryStore(t, true))
 				g := newGuard(t, store, guard.Backoff(threeTries), guard.Wait(time.Minute))
 				lock, err := guard.Acquire(t.Context(), g.Name("a"))
 				require.NoError(t, err)
 				waiting := startCall(t, g.Name("a"))
 				time.Sleep(holdFor)
-				rivalUntil.Store(time.Now().Add(row.rivalStays).UnixNano())
+				rivalHoldsFor(row.rivalStays)
 				require.NoError(t, lock.Release())
 
 				end := <-waiting

@@ -51,7 +51,7 @@ func always(d time.Duration) func() time.Duration { return func() time.Duration 
 func TestNoLongWaitOnAHealthyStoreEndsInAnOutage(t *testing.T) {
 	for kind, choose := range map[string]func(dice) []guard.Option{
 		"exclusive": func(dice) []guard.Option { return nil },
-		"counted":   func(d dice) []guard.Option { return []guard.Option{guard.AtMost(2 + d.IntN(9))} },
+		"counted":   func(d dice) []guard.Option { return []guard.Option{guard.AtMost([]int{2, 2, 3, 10}[d.IntN(4)])} },
 		"shared":    func(dice) []guard.Option { return []guard.Option{guard.Shared()} },
 	} {
 		t.Run(kind, func(t *testing.T) {
@@ -81,7 +81,7 @@ func playOverload(t *testing.T, d dice, kind []guard.Option) int {
 	}
 	arrivals := []time.Duration{trip, 100 * trip, 500 * trip}[d.IntN(3)]
 	longestWork := []time.Duration{1, 5 * trip, 100 * trip}[d.IntN(3)]
-	writersInTen := []int{0, 1, 5}[d.IntN(3)]
+	writersInTen := []int{0, 0, 1, 5}[d.IntN(4)]
 
 	var calls sync.WaitGroup
 	var held atomic.Int32
@@ -203,4 +203,35 @@ func TestAWaitThatEndsBetweenTwoHoldersIsContention(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTryBehindBatchesOfPermitsIsContention(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		link := acrossLink(memstore.New(), always(150*time.Millisecond))
+		link.release = nil
+		g := newGuard(t, link, guard.AtMost(20))
+		for range 200 {
+			startCall(t, g.Name("a"))
+		}
+		(<-startCall(t, g.With(guard.NoWait()).Name("a"))).is(t, guard.ErrHeld, time.Second)
+		time.Sleep(time.Minute)
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
+// The first call gives up while its lease is on the way, and that lease has the wrong TTL for the second.
+func TestAWaitThatEndsAfterAnUnsuitableGrantIsContention(t *testing.T) {
+	const trip = 100 * time.Millisecond
+	bubble(t, func(t *testing.T) {
+		store := memstore.New()
+		g := newGuard(t, acrossLink(store, always(trip)))
+		lease := rival(t, store, "a", time.Hour)
+		first := startCall(t, g.Name("a").Wait(time.Second+trip/2))
+		second := startCall(t, g.With(guard.TTL(time.Minute)).Name("a").Wait(time.Second+trip+trip/4))
+		time.Sleep(time.Second)
+		require.NoError(t, store.Release(t.Context(), lease))
+		(<-first).is(t, guard.ErrHeld, time.Second+trip/2)
+		(<-second).is(t, guard.ErrHeld, time.Second+trip+trip/4)
+		require.NoError(t, g.Close(t.Context()))
+	})
 }

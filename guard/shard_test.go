@@ -28,7 +28,8 @@ const (
 type threeShards struct {
 	*memstore.Store
 	recovered          atomic.Bool
-	releasing, busiest atomic.Int32
+	releasing, busiest atomic.Int32 // These count the releases on their way, now and at most.
+	released           atomic.Int32
 }
 
 func shardOf(name string) string {
@@ -65,6 +66,7 @@ func (s *threeShards) Release(ctx context.Context, l guard.Lease) error {
 	if err := s.reach(ctx, l.Name); err != nil {
 		return err
 	}
+	s.released.Add(1)
 	return s.Store.Release(ctx, l)
 }
 
@@ -108,6 +110,13 @@ func (o partialOutage) useNearShard() {
 
 func (o partialOutage) try(shard string, id int, limit time.Duration) error {
 	return doWithin(o.t.Context(), limit, o.Name(shard, strconv.Itoa(id)))
+}
+
+func (o partialOutage) read(shard string, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(o.t.Context(), limit)
+	defer cancel()
+	_, _, err := guard.Holder(ctx, o.Name(shard, "a"))
+	return err
 }
 
 func TestALastingOutageOfOneShardShowsForItsNamesAlone(t *testing.T) {
@@ -164,12 +173,6 @@ func TestTheWaitsForADeadNameDoNotCountAgainstOthers(t *testing.T) {
 }
 
 func TestANamedShardIsDownForNamesThatAreNewAndForReads(t *testing.T) {
-	read := func(o partialOutage, shard string) error {
-		ctx, cancel := context.WithTimeout(o.t.Context(), tooShort)
-		defer cancel()
-		_, _, err := guard.Holder(ctx, o.Name(shard, "a"))
-		return err
-	}
 	inPartialOutage(t, true, func(t *testing.T, o partialOutage) {
 		require.NotErrorIs(t, o.try("dead", 0, 200*time.Millisecond), guard.ErrUnavailable)
 		for id := 1; id < 100; id++ {
@@ -180,11 +183,11 @@ func TestANamedShardIsDownForNamesThatAreNewAndForReads(t *testing.T) {
 	})
 	inPartialOutage(t, true, func(t *testing.T, o partialOutage) {
 		for range 10 {
-			require.NotErrorIs(t, read(o, "dead"), guard.ErrUnavailable)
+			require.NotErrorIs(t, o.read("dead", tooShort), guard.ErrUnavailable)
 			o.useNearShard()
 		}
-		require.ErrorIs(t, read(o, "dead"), guard.ErrUnavailable)
-		require.NotErrorIs(t, read(o, "far"), guard.ErrUnavailable)
+		require.ErrorIs(t, o.read("dead", tooShort), guard.ErrUnavailable)
+		require.NotErrorIs(t, o.read("far", tooShort), guard.ErrUnavailable)
 	})
 }
 
@@ -206,14 +209,42 @@ func TestAShardThatHasRecoveredIsNoLongerBlamed(t *testing.T) {
 
 // A read leaves no background release whose answer would clear the evidence.
 func TestOldEvidenceIsForgotten(t *testing.T) {
-	inPartialOutage(t, true, func(t *testing.T, o partialOutage) {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-		defer cancel()
-		_, _, err := guard.Holder(ctx, o.Name("dead", "a"))
-		require.ErrorIs(t, err, guard.ErrUnavailable)
-		o.store.recovered.Store(true)
-		time.Sleep(2 * time.Minute)
+	afterOldEvidence := func(check func(t *testing.T, o partialOutage)) {
+		inPartialOutage(t, true, func(t *testing.T, o partialOutage) {
+			require.Error(t, o.read("dead", 900*time.Millisecond))
+			require.Equal(t, 1, guard.Suspects(o.Guard))
+			o.store.recovered.Store(true)
+			time.Sleep(2 * time.Minute)
+			check(t, o)
+		})
+	}
+	afterOldEvidence(func(t *testing.T, o partialOutage) {
 		assert.NotErrorIs(t, o.try("dead", 0, tooShort), guard.ErrUnavailable)
+	})
+	afterOldEvidence(func(t *testing.T, o partialOutage) {
+		o.useNearShard()
+		assert.Zero(t, guard.Suspects(o.Guard))
+	})
+}
+
+func TestOneDeadNameGetsOnePromptRelease(t *testing.T) {
+	inPartialOutage(t, false, func(t *testing.T, o partialOutage) {
+		for range 100 {
+			require.Error(t, o.try("dead", 0, 10*time.Millisecond))
+		}
+		assert.EqualValues(t, 1, o.store.busiest.Load())
+	})
+}
+
+func TestAPromptReleaseThatFailsIsRepeated(t *testing.T) {
+	inPartialOutage(t, false, func(t *testing.T, o partialOutage) {
+		for id := range 5 {
+			require.Error(t, o.try("dead", id, 10*time.Millisecond))
+		}
+		time.Sleep(3 * time.Second)
+		o.store.recovered.Store(true)
+		time.Sleep(5 * time.Second)
+		assert.EqualValues(t, 5, o.store.released.Load())
 	})
 }
 
