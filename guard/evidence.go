@@ -6,18 +6,15 @@ import (
 	"time"
 )
 
-const (
-	maxSuspects = 1024        // With names of 512 bytes these take less than 1 MB.
-	suspectFor  = time.Minute // A suspect is forgotten once nothing has gone unanswered for this long.
-)
+const maxSuspects = 1024 // With names of 512 bytes these take less than 1 MB.
 
 // evidence records what the store has left unanswered. Without it, callers with short deadlines could
 // never tell a frozen store from a healthy one. There are two kinds:
 //
-//   - The waits of callers add up until an answer comes. They do so for each shard if the store names its
-//     shards, and otherwise for the whole store.
-//   - A background release that gets no answer shows that its name or shard is down, whatever the others do.
-//     The waits for one name cannot show that, since their deadlines may all be too short for a healthy store.
+//   - The waits of all callers add up until the store answers anything.
+//   - A background release that gets no answer shows that its shard is down, whatever the others do. The waits
+//     for one shard cannot show that, since their deadlines may all be too short for a healthy server. If the
+//     store does not name its shards, each name counts as one.
 //
 // All methods may be called concurrently, with or without Guard.mu.
 type evidence struct {
@@ -25,36 +22,19 @@ type evidence struct {
 	exists  atomic.Bool              // While it is false, an answer costs no mutex.
 
 	mu       sync.Mutex
-	whole    unanswered
-	suspects map[part]*suspect
-	answers  int       // It counts the answers that came while evidence existed.
-	noted    time.Time // The newest suspect was noted then.
+	waited   time.Duration // Callers have waited this long in vain since the last answer.
+	counted  time.Time     // Waits overlap, and the time up to here is already in waited.
+	answers  int           // It counts the answers that came while evidence existed.
+	suspects map[part]suspect
 }
 
 // part is the smallest part of a store that is known to fail as one. Only one of its fields is set.
 type part struct{ shard, name string }
 
-// suspect is a part that has not answered since a request to it.
+// suspect is a part that has not answered since a background release was sent to it.
 type suspect struct {
-	waited    unanswered // Only a shard has this.
-	releasing time.Time  // The first background release was sent then, unless it is zero.
-	answers   int        // It is evidence.answers at that time.
-	noted     time.Time
-}
-
-// unanswered adds up how long callers have waited in vain.
-type unanswered struct {
-	total   time.Duration
-	counted time.Time // Waits overlap, and the time up to here is already in total.
-}
-
-// add counts a wait, and returns the new sum.
-func (u *unanswered) add(from, until time.Time) time.Duration {
-	if from = latest(from, u.counted); until.After(from) {
-		u.counted = until
-		u.total += until.Sub(from)
-	}
-	return u.total
+	since   time.Time
+	answers int // It is evidence.answers at that time.
 }
 
 // noteAnswer records that the store has answered a request about name.
@@ -66,11 +46,8 @@ func (e *evidence) noteAnswer(name string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.answers++
-	e.whole.total = 0
+	e.waited = 0
 	delete(e.suspects, p)
-	if time.Since(e.noted) > suspectFor {
-		e.suspects = nil
-	}
 	e.exists.Store(len(e.suspects) > 0)
 }
 
@@ -80,43 +57,55 @@ func (e *evidence) noteWait(name string, from, until time.Time) (silence time.Du
 	p := e.partOf(name)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.exists.Store(true)
-	if p.shard == "" && e.find(p) == nil {
-		return e.whole.add(from, until)
+	s, suspected := e.suspects[p]
+	failsAlone := suspected && s.answers != e.answers // Then its waits must not count against other names.
+	from = latest(from, e.counted)
+	if !failsAlone && until.After(from) {
+		e.waited, e.counted = e.waited+until.Sub(from), until
+		e.exists.Store(true)
 	}
-	s := e.suspect(p)
-	switch othersAnswer := s.answers != e.answers; {
-	case p.shard != "":
-		silence = s.waited.add(from, until)
-	case othersAnswer: // This name fails by itself, so its waits must not count against other names.
-		silence = e.whole.total
-	default:
-		silence = e.whole.add(from, until)
+	if !suspected {
+		return e.waited
 	}
-	if s.releasing.IsZero() {
-		return silence
-	}
-	return max(silence, until.Sub(s.releasing))
+	return max(e.waited, until.Sub(s.since))
 }
 
-// noteRelease records that a background release of name is about to be sent.
+// noteRelease records that a background release of name is about to be sent. If there are too many
+// suspects, it forgets another.
 func (e *evidence) noteRelease(name string) {
 	p := e.partOf(name)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.exists.Store(true)
-	if s := e.suspect(p); s.releasing.IsZero() {
-		s.releasing, s.answers = time.Now(), e.answers
+	if _, suspected := e.suspects[p]; suspected {
+		return
 	}
+	for other := range e.suspects {
+		if len(e.suspects) < maxSuspects {
+			break
+		}
+		delete(e.suspects, other)
+	}
+	if e.suspects == nil {
+		e.suspects = map[part]suspect{}
+	}
+	e.suspects[p] = suspect{since: time.Now(), answers: e.answers}
+	e.exists.Store(true)
 }
 
-// awaitsRelease reports whether name's part already owes the answer to a background release.
-func (e *evidence) awaitsRelease(name string) bool {
+// suspectsName reports whether name's part already owes the answer to a background release.
+func (e *evidence) suspectsName(name string) bool {
 	p := e.partOf(name)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	s := e.find(p)
-	return s != nil && !s.releasing.IsZero()
+	_, suspected := e.suspects[p]
+	return suspected
+}
+
+// forgetSuspects is for when no background release is left whose answer could clear one.
+func (e *evidence) forgetSuspects() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	clear(e.suspects)
 }
 
 func (e *evidence) partOf(name string) part {
@@ -126,35 +115,6 @@ func (e *evidence) partOf(name string) part {
 		}
 	}
 	return part{name: name}
-}
-
-// find returns the suspect for p, or nil. evidence.mu is held.
-func (e *evidence) find(p part) *suspect {
-	if s := e.suspects[p]; s != nil && time.Since(s.noted) <= suspectFor {
-		return s
-	}
-	return nil
-}
-
-// suspect notes p as a suspect, and forgets another if there are too many. evidence.mu is held.
-func (e *evidence) suspect(p part) *suspect {
-	s := e.find(p)
-	if s == nil {
-		for other := range e.suspects {
-			if len(e.suspects) < maxSuspects {
-				break
-			}
-			delete(e.suspects, other)
-		}
-		if e.suspects == nil {
-			e.suspects = map[part]*suspect{}
-		}
-		s = &suspect{}
-		e.suspects[p] = s
-	}
-	e.noted = time.Now()
-	s.noted = e.noted
-	return s
 }
 
 // shardsOf returns the method Shard of a store, or nil if it has none. A panic leaves the shard unknown.

@@ -11,6 +11,7 @@ func (c *call) settleLastAttempt() {
 	switch {
 	case c.outlastsBackoff():
 		c.restartBackoff()
+	case c.followsExtraAttempt(): // Without that attempt the call would have waited until its limit, so it still does.
 	case q.holder != nil && !q.holder.done:
 		q.withdraw(c, c.heldBy(q.holderState()))
 	case q.holder != nil || q.inquiry.answer == nil: // A release or a request is on its way.
@@ -58,7 +59,7 @@ func (c *call) restartBackoff() {
 // The attempt is made a second before the limit, which leaves time to connect, or halfway if that is later.
 func (c *call) planExtraAttempt(next time.Time) time.Time {
 	limit := c.giveUpAt()
-	if limit.IsZero() || c.waiter.askedExtra {
+	if limit.IsZero() || c.hadExtraAttempt() {
 		return time.Time{}
 	}
 	trip := max(time.Duration(c.guard.steadyLatency.Load()), pauseMargin)
@@ -74,7 +75,19 @@ func (c *call) planExtraAttempt(next time.Time) time.Time {
 func (c *call) makeExtraAttempt(s *schedule) {
 	s.extra = time.Time{}
 	if c.queue.polls() {
-		c.waiter.askedExtra = true
+		c.waiter.extraFor, s.hadExtra = c.giveUpAt(), true
 		c.bookAttempt()
 	}
+}
+
+// hadExtraAttempt reports whether c has made the extra attempt before its present limit.
+func (c *call) hadExtraAttempt() bool {
+	return !c.waiter.extraFor.IsZero() && c.waiter.extraFor.Equal(c.giveUpAt())
+}
+
+// followsExtraAttempt reports whether c has changed to its present schedule only with its extra attempt, which
+// found an outage in place of a holder or the reverse.
+func (c *call) followsExtraAttempt() bool {
+	s := c.schedule()
+	return s != nil && !s.hadExtra && c.hadExtraAttempt()
 }

@@ -88,6 +88,43 @@ func TestTheExtraAttemptIsNotTheLastOfASchedule(t *testing.T) {
 	})
 }
 
+func TestAnExtraAttemptThatFindsAnotherObstacleEndsNoWait(t *testing.T) {
+	long, single := retry.Constant(time.Hour), threeTries.Attempts(1)
+	for name, row := range map[string]struct {
+		first, then     error
+		waitBy, backoff retry.Policy
+		limit, after    time.Duration
+	}{
+		"an outage":                      {guard.ErrHeld, guard.ErrUnavailable, long, single, time.Minute, time.Minute},
+		"a holder":                       {guard.ErrUnavailable, guard.ErrHeld, single, long, time.Minute, time.Minute},
+		"a holder, and no limit is left": {guard.ErrUnavailable, guard.ErrHeld, single, long, 0, 29 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				store := newFaults()
+				store.acquire = func(context.Context, guard.Request) (guard.Lease, error) {
+					if store.acquires.Load() == 1 {
+						return guard.Lease{}, row.first
+					}
+					return guard.Lease{}, row.then
+				}
+				n := newGuard(t, store, guard.WaitBy(row.waitBy), guard.Backoff(row.backoff)).Name("a")
+				if row.limit > 0 {
+					n = n.Wait(row.limit)
+				}
+				(<-startCall(t, n)).is(t, row.then, row.after)
+			})
+		})
+	}
+}
+
+func TestAScheduleStillEndsAfterItsOwnExtraAttempt(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		g := newGuard(t, blockedUntil(guard.ErrHeld, forEver), guard.WaitBy(threeTries), guard.Wait(threeTriesTake+time.Millisecond))
+		(<-startCall(t, g.Name("a"))).is(t, guard.ErrHeld, threeTriesTake)
+	})
+}
+
 func TestACallThatWillBeNotifiedMakesNoExtraAttempt(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		store := newFaults()

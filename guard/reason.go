@@ -76,14 +76,15 @@ func (c *call) noAnswer() error {
 	return &outageError{name: c.name, address: g.address, took: time.Since(c.began), unproven: !proven}
 }
 
-// wasKeptOut reports whether other calls have had the name while c waited for it.
+// wasKeptOut reports whether other calls have had the name while c waited for it. A call that does not wait
+// needs a refusal: Try skips its work after ErrHeld, so a slow link must not pass for a full semaphore.
 func (c *call) wasKeptOut() bool {
 	if c.waiter == nil {
 		return false
 	}
 	now, before := c.queue.requests.contention, c.waiter.before.contention
-	if c.wait == 0 { // Try skips its work after ErrHeld, so a slow link must not pass for a full semaphore.
-		return now.permits-before.permits >= max(c.guard.policy.places, 1)
+	if c.wait == 0 {
+		return now.refusals > before.refusals
 	}
 	h := c.queue.holder
 	sawItWork := h != nil && c.began.Before(h.began.Add(h.ended)) // That holder is releasing the name now.

@@ -118,7 +118,7 @@ func playOverload(t *testing.T, d dice, kind []guard.Option) int {
 
 // behindPermits returns the error of a call that waits behind 200 others for one of two permits. The store
 // refuses nobody: it grants a permit every 10 ms, and freezes after the given time.
-func behindPermits(t *testing.T, limit guard.Option, freezeAfter time.Duration) error {
+func behindPermits(t *testing.T, limit, freezeAfter time.Duration) error {
 	t.Helper()
 	link := acrossLink(memstore.New(), always(10*time.Millisecond))
 	link.release = nil
@@ -127,7 +127,7 @@ func behindPermits(t *testing.T, limit guard.Option, freezeAfter time.Duration) 
 		startCall(t, g.Name("a"))
 	}
 	freeze := time.AfterFunc(freezeAfter, func() { link.mode.Store(frozen) })
-	err := guard.Do(t.Context(), g.With(limit).Name("a"), nothing)
+	err := guard.Do(t.Context(), g.Name("a").Wait(limit), nothing)
 	freeze.Stop()
 	link.mode.Store(passes)
 	time.Sleep(time.Minute)
@@ -138,16 +138,13 @@ func behindPermits(t *testing.T, limit guard.Option, freezeAfter time.Duration) 
 func TestAWaitBehindGrantedPermitsIsContentionUnlessTheStoreFallsSilent(t *testing.T) {
 	const ms = time.Millisecond
 	for name, row := range map[string]struct {
-		limit       guard.Option
-		freezeAfter time.Duration
-		want        error
+		limit, freezeAfter time.Duration
+		want               error
 	}{
-		"a healthy store":               {guard.Wait(1005 * ms), time.Hour, guard.ErrHeld},
-		"NoWait":                        {guard.NoWait(), time.Hour, guard.ErrHeld},
-		"a stall at the end":            {guard.Wait(1005 * ms), 605 * ms, guard.ErrHeld},
-		"silence for most of the wait":  {guard.Wait(1005 * ms), 405 * ms, guard.ErrUnavailable},
-		"NoWait and silence":            {guard.NoWait(), 405 * ms, guard.ErrUnavailable},
-		"a second of silence, any wait": {guard.Wait(2900 * ms), 1805 * ms, guard.ErrUnavailable},
+		"a healthy store":               {1005 * ms, time.Hour, guard.ErrHeld},
+		"a stall at the end":            {1005 * ms, 605 * ms, guard.ErrHeld},
+		"silence for most of the wait":  {1005 * ms, 405 * ms, guard.ErrUnavailable},
+		"a second of silence, any wait": {2900 * ms, 1805 * ms, guard.ErrUnavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) { assert.ErrorIs(t, behindPermits(t, row.limit, row.freezeAfter), row.want) })
@@ -157,14 +154,15 @@ func TestAWaitBehindGrantedPermitsIsContentionUnlessTheStoreFallsSilent(t *testi
 
 func TestTryDoesNotSkipItsWorkOnASlowLinkWhilePermitsAreFree(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		g := newGuard(t, acrossLink(memstore.New(), always(450*time.Millisecond)), guard.AtMost(10), guard.NoWait())
+		link := acrossLink(memstore.New(), always(300*time.Millisecond))
+		link.release = nil
+		g := newGuard(t, link, guard.AtMost(2), guard.NoWait())
 		var ends []<-chan callEnd
-		for range 5 {
+		for range 10 {
 			ends = append(ends, startCall(t, g.Name("a")))
 		}
-		(<-ends[1]).is(t, nil, 1350*time.Millisecond)
-		(<-ends[4]).is(t, guard.ErrUnavailable, time.Second)
-		time.Sleep(time.Minute)
+		(<-ends[2]).is(t, nil, 900*time.Millisecond)
+		(<-ends[9]).is(t, guard.ErrUnavailable, time.Second)
 		require.NoError(t, g.Close(t.Context()))
 	})
 }
@@ -205,12 +203,35 @@ func TestAWaitThatEndsBetweenTwoHoldersIsContention(t *testing.T) {
 	}
 }
 
-func TestTryBehindBatchesOfPermitsIsContention(t *testing.T) {
+func TestAWaitBehindABatchOfPermitsIsContention(t *testing.T) {
+	const trip = 100 * time.Millisecond
 	bubble(t, func(t *testing.T) {
-		link := acrossLink(memstore.New(), always(150*time.Millisecond))
+		link := acrossLink(memstore.New(), always(trip))
 		link.release = nil
 		g := newGuard(t, link, guard.AtMost(20))
 		for range 200 {
+			startCall(t, g.Name("a"))
+		}
+		time.Sleep(2*trip + trip/2) // After two single permits they come in batches.
+		(<-startCall(t, g.Name("a").Wait(trip))).is(t, guard.ErrHeld, trip)
+		time.Sleep(time.Minute)
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
+// The store grants each single request, and is full for the batches, whose refusals dismiss nobody.
+func TestTryBehindRefusedBatchesIsContention(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+			time.Sleep(70 * time.Millisecond)
+			if !r.Queue {
+				return guard.Lease{}, &guard.HeldError{}
+			}
+			return store.Store.Acquire(ctx, r)
+		}
+		g := newGuard(t, store, guard.AtMost(20))
+		for range 100 {
 			startCall(t, g.Name("a"))
 		}
 		(<-startCall(t, g.With(guard.NoWait()).Name("a"))).is(t, guard.ErrHeld, time.Second)

@@ -49,8 +49,9 @@ type schedule struct {
 	attempt time.Time // The present attempt began then, or the next one will.
 	request int       // Requests from this number on answer the present attempt.
 
-	extra  time.Time  // An extra attempt interrupts the present pause then, unless it is zero.
-	before contention // It is the queue's count when this run began. Only the schedule for a holder has it.
+	extra    time.Time  // An extra attempt interrupts the present pause then, unless it is zero.
+	hadExtra bool       // One has interrupted a pause of this run.
+	before   contention // It is the queue's count when this run began. Only the schedule for a holder has it.
 }
 
 // step is what a schedule is waiting for.

@@ -175,19 +175,24 @@ func TestTheWaitsForADeadNameDoNotCountAgainstOthers(t *testing.T) {
 func TestANamedShardIsDownForNamesThatAreNewAndForReads(t *testing.T) {
 	inPartialOutage(t, true, func(t *testing.T, o partialOutage) {
 		require.NotErrorIs(t, o.try("dead", 0, 200*time.Millisecond), guard.ErrUnavailable)
+		time.Sleep(time.Second)
 		for id := 1; id < 100; id++ {
 			o.useNearShard()
 			require.ErrorIs(t, o.try("dead", id, 200*time.Millisecond), guard.ErrUnavailable)
+			require.ErrorIs(t, o.read("dead", tooShort), guard.ErrUnavailable)
 			require.NotErrorIs(t, o.try("far", id, tooShort), guard.ErrUnavailable)
+			require.NotErrorIs(t, o.read("far", tooShort), guard.ErrUnavailable)
 		}
 	})
+}
+
+// A read leaves no background release whose answer would show that its shard is healthy.
+func TestImpatientReadsDoNotBlameAHealthyShard(t *testing.T) {
 	inPartialOutage(t, true, func(t *testing.T, o partialOutage) {
-		for range 10 {
-			require.NotErrorIs(t, o.read("dead", tooShort), guard.ErrUnavailable)
+		for range 100 {
 			o.useNearShard()
+			require.NotErrorIs(t, o.read("far", tooShort), guard.ErrUnavailable)
 		}
-		require.ErrorIs(t, o.read("dead", tooShort), guard.ErrUnavailable)
-		require.NotErrorIs(t, o.read("far", tooShort), guard.ErrUnavailable)
 	})
 }
 
@@ -207,23 +212,16 @@ func TestAShardThatHasRecoveredIsNoLongerBlamed(t *testing.T) {
 	}
 }
 
-// A read leaves no background release whose answer would clear the evidence.
-func TestOldEvidenceIsForgotten(t *testing.T) {
-	afterOldEvidence := func(check func(t *testing.T, o partialOutage)) {
-		inPartialOutage(t, true, func(t *testing.T, o partialOutage) {
-			require.Error(t, o.read("dead", 900*time.Millisecond))
-			require.Equal(t, 1, guard.Suspects(o.Guard))
-			o.store.recovered.Store(true)
-			time.Sleep(2 * time.Minute)
-			check(t, o)
-		})
-	}
-	afterOldEvidence(func(t *testing.T, o partialOutage) {
-		assert.NotErrorIs(t, o.try("dead", 0, tooShort), guard.ErrUnavailable)
-	})
-	afterOldEvidence(func(t *testing.T, o partialOutage) {
-		o.useNearShard()
-		assert.Zero(t, guard.Suspects(o.Guard))
+func TestAReleaseThatWasGivenUpIsNoLongerEvidence(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		link := acrossLink(memstore.New(), always(farTrip))
+		g := newGuard(t, link)
+		require.NoError(t, guard.Do(t.Context(), g.Name("a"), func(context.Context) error { link.mode.Store(frozen); return nil }))
+		time.Sleep(45 * time.Second) // The lease has ended by itself.
+		link.mode.Store(passes)
+		require.NoError(t, guard.Do(t.Context(), g.Name("b"), nothing))
+		assert.NotErrorIs(t, doWithin(t.Context(), tooShort, g.Name("a")), guard.ErrUnavailable)
+		require.NoError(t, g.Close(t.Context()))
 	})
 }
 

@@ -66,6 +66,8 @@ func (q *queue) askTogether(ctx context.Context, requests []Request) {
 				granted++
 			case err == nil:
 				q.core.undoLocked(lease, time.Now())
+			case errors.Is(err, ErrHeld):
+				q.requests.refusals++
 			case mayBeGranted(err):
 				q.core.undoLocked(Lease{Request: r}, time.Now())
 			}

@@ -52,7 +52,7 @@ func (g *core) undoLocked(l Lease, since time.Time) {
 func (g *core) probeLocked(l Lease) {
 	since := time.Now()
 	wouldQueue := g.undoing > 0 && g.stage == serving
-	if !wouldQueue || g.probing >= undoers || g.evidence.awaitsRelease(l.Name) {
+	if !wouldQueue || g.probing >= undoers || g.evidence.suspectsName(l.Name) {
 		g.undoLocked(l, since)
 		return
 	}
@@ -69,6 +69,7 @@ func (g *core) probeLocked(l Lease) {
 			} else {
 				g.undoLocked(l, since)
 			}
+			g.forgetSuspectsIfIdle()
 		}()
 		err = g.undoNow(l, since.Add(answerIn))
 	})
@@ -89,6 +90,7 @@ func (g *core) undoAll() {
 			g.undoing++
 			g.backgroundLocked(g.undoAll)
 		}
+		g.forgetSuspectsIfIdle()
 	}()
 	for pause := 20 * time.Millisecond; len(g.undos) > 0; {
 		last := len(g.undos) - 1
@@ -125,6 +127,13 @@ func (g *core) undoAll() {
 		g.rest(pause)
 		pause = min(2*pause, time.Second)
 		g.mu.Lock()
+	}
+}
+
+// forgetSuspectsIfIdle drops the evidence of releases that were given up, which no answer would clear.
+func (g *core) forgetSuspectsIfIdle() {
+	if g.undoing == 0 && g.probing == 0 {
+		g.evidence.forgetSuspects()
 	}
 }
 

@@ -21,9 +21,9 @@ type waiter struct {
 	alarm     *time.Timer   // It belongs to the caller's goroutine.
 	err       error         // It says why the wait has ended without a lease.
 
-	askedExtra bool         // It has had its extra attempt, see planExtraAttempt.
-	before     requestCount // The queue had come this far when the call joined.
-	schedules  *schedules   // It is nil for the default back-off, which the queue runs for all such calls.
+	extraFor  time.Time    // It has had its extra attempt before this limit, see planExtraAttempt.
+	before    requestCount // The queue had come this far when the call joined.
+	schedules *schedules   // It is nil for the default back-off, which the queue runs for all such calls.
 }
 
 func (c *call) isWaiting() bool { return c.waiter != nil && c.waiter.position != nil }

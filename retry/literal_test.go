@@ -25,6 +25,11 @@ func TestALiteralEndsAtItsMaxElapsedTime(t *testing.T) {
 		"From":               retry.From(func() backoff.BackOff { return literal() }),
 		"From with Attempts": retry.From(func() backoff.BackOff { return literal() }).Attempts(100),
 		"a plain function":   func() retry.Backoff { return literal() },
+		"a plain function, with Stop": func() retry.Backoff {
+			b := literal()
+			b.Stop = backoff.Stop
+			return b
+		},
 		"wrapped, with both fields": retry.From(func() backoff.BackOff {
 			b := literal()
 			b.Stop, b.Clock = backoff.Stop, backoff.SystemClock

@@ -71,6 +71,9 @@ func completeLiteral(b Backoff) {
 	}
 	if literal.Stop == 0 {
 		literal.Stop = Stop
+	}
+	neverReset := literal.GetElapsedTime() == math.MaxInt64 // The time since the zero Time does not fit a Duration.
+	if neverReset {
 		literal.Reset()
 	}
 }
