@@ -112,7 +112,7 @@ func TestEverySituationHasItsSpansAndMetrics(t *testing.T) {
 				defer cancel()
 				require.ErrorIs(t, guard.Do(ctx, s.orders.With(guard.Backoff(retry.Constant(time.Minute))).Name("42"), nothing), guard.ErrUnavailable)
 			},
-			spans:   []string{"lock order Error outcome=failed attempts=1 error.type=unavailable"},
+			spans:   []string{"lock order Error outcome=failed attempts=2 error.type=unavailable"}, // One is the extra attempt before the deadline.
 			metrics: []string{"acquire.duration outcome=failed error.type=unavailable n=1 sum=1s"},
 		},
 		{
