@@ -56,7 +56,8 @@ func (c *call) restartBackoff() {
 // planExtraAttempt returns when to ask once more during a pause that begins now and lasts until next. That
 // is zero if the next attempt comes in time for c's limit, or if no answer could.
 //
-// The attempt is made a second before the limit, which leaves time to connect, or halfway if that is later.
+// The attempt is made a second before the limit, which leaves time to connect, or after half of the remaining
+// time if that is later.
 func (c *call) planExtraAttempt(next time.Time) time.Time {
 	limit := c.giveUpAt()
 	if limit.IsZero() || c.hadExtraAttempt() {
@@ -64,7 +65,8 @@ func (c *call) planExtraAttempt(next time.Time) time.Time {
 	}
 	trip := max(time.Duration(c.guard.steadyLatency.Load()), pauseMargin)
 	lead := min(c.guard.attemptLimit(tryLimit), time.Until(limit)/2)
-	comesInTime := limit.Sub(next) > max(lead/4, trip)
+	timeToAnswer := max(lead/4, trip) // A quarter of the usual lead is silentFor, which a healthy store may take.
+	comesInTime := limit.Sub(next) > timeToAnswer
 	if comesInTime || lead < trip {
 		return time.Time{}
 	}

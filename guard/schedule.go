@@ -50,7 +50,7 @@ type schedule struct {
 	request int       // Requests from this number on answer the present attempt.
 
 	extra    time.Time  // An extra attempt interrupts the present pause then, unless it is zero.
-	hadExtra bool       // One has interrupted a pause of this run.
+	hadExtra bool       // This run has made the extra attempt.
 	before   contention // It is the queue's count when this run began. Only the schedule for a holder has it.
 }
 

@@ -47,8 +47,8 @@ func (g *core) undoLocked(l Lease, since time.Time) {
 }
 
 // probeLocked abandons the owner of a request that was cut off before any answer. Its release shows whether
-// the name's shard is down or the caller was merely impatient, so it must not queue behind those of a dead
-// shard. If it fails, it joins them.
+// the name's shard is down or the caller's deadline was too short, so it must not queue behind the releases of
+// a dead shard. If it fails, it is repeated with them.
 func (g *core) probeLocked(l Lease) {
 	since := time.Now()
 	wouldQueue := g.undoing > 0 && g.stage == serving
