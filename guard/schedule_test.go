@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cenkalti/backoff/v4"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -44,27 +43,28 @@ func (e callEnd) is(t *testing.T, want error, after time.Duration) {
 
 func TestWhichScheduleEndsTheWaitForAHolder(t *testing.T) {
 	for name, row := range map[string]struct {
-		redlock bool
-		options []guard.Option
-		after   time.Duration
+		redlock         bool
+		options         []guard.Option
+		here, elsewhere time.Duration // The wait ends then, behind a holder of the same Guard or of another.
 	}{
-		"WaitBy on a Redlock":      {true, []guard.Option{guard.WaitBy(threeTries)}, threeTriesTake},
-		"WaitBy":                   {false, []guard.Option{guard.WaitBy(threeTries)}, threeTriesTake},
-		"WaitBy for a permit":      {false, []guard.Option{guard.WaitBy(threeTries), guard.AtMost(1)}, threeTriesTake},
-		"WaitBy with one attempt":  {false, []guard.Option{guard.WaitBy(threeTries.Attempts(1))}, 0},
-		"WaitBy and a short Wait":  {false, []guard.Option{guard.WaitBy(threeTries), guard.Wait(time.Second)}, time.Second},
-		"Backoff":                  {false, []guard.Option{guard.Backoff(threeTries)}, time.Minute},
-		"Backoff on a Redlock":     {true, []guard.Option{guard.Backoff(threeTries)}, threeTriesTake},
-		"both on a Redlock":        {true, []guard.Option{guard.WaitBy(threeTries), guard.Backoff(threeTries.Attempts(1))}, threeTriesTake},
-		"the default on a Redlock": {true, nil, time.Minute},
+		"WaitBy on a Redlock":      {true, []guard.Option{guard.WaitBy(threeTries)}, threeTriesTake, threeTriesTake},
+		"WaitBy":                   {false, []guard.Option{guard.WaitBy(threeTries)}, threeTriesTake, threeTriesTake},
+		"WaitBy for a permit":      {false, []guard.Option{guard.WaitBy(threeTries), guard.AtMost(1)}, threeTriesTake, threeTriesTake},
+		"WaitBy with one attempt":  {false, []guard.Option{guard.WaitBy(threeTries.Attempts(1))}, 0, 0},
+		"WaitBy and a short Wait":  {false, []guard.Option{guard.WaitBy(threeTries), guard.Wait(time.Second)}, time.Second, time.Second},
+		"Backoff":                  {false, []guard.Option{guard.Backoff(threeTries)}, time.Minute, time.Minute},
+		"Backoff on a Redlock":     {true, []guard.Option{guard.Backoff(threeTries)}, time.Minute, threeTriesTake},
+		"both on a Redlock":        {true, []guard.Option{guard.WaitBy(threeTries), guard.Backoff(threeTries.Attempts(1))}, threeTriesTake, threeTriesTake},
+		"the default on a Redlock": {true, nil, time.Minute, time.Minute},
 	} {
 		for place, local := range map[string]bool{"here": true, "elsewhere": false} {
 			t.Run(name+", held "+place, func(t *testing.T) {
 				bubble(t, func(t *testing.T) {
 					store := memoryStore(t, row.redlock)
 					g, holder := newGuard(t, store, guard.Wait(time.Minute)).With(row.options...), newGuard(t, store)
+					after := row.elsewhere
 					if local {
-						holder = g
+						holder, after = g, row.here
 					}
 					lock, err := guard.Acquire(t.Context(), holder.Name("a"))
 					require.NoError(t, err)
@@ -72,10 +72,6 @@ func TestWhichScheduleEndsTheWaitForAHolder(t *testing.T) {
 					for range 40 {
 						ends = append(ends, startCall(t, g.Name("a")))
 						time.Sleep(7 * time.Millisecond)
-					}
-					after := row.after
-					if local && name == "Backoff on a Redlock" { // Behind a holder of its own Guard only Wait ends it.
-						after = time.Minute
 					}
 					for _, end := range ends {
 						(<-end).is(t, guard.ErrHeld, after)
@@ -414,21 +410,4 @@ func TestACallThatSleepsThroughAttemptsStillSeesARecovery(t *testing.T) {
 		assert.NoError(t, (<-second).err)
 		require.NoError(t, lock.Release())
 	})
-}
-
-func TestALiteralOfBackoffEndsAWaitAtItsMaxElapsedTime(t *testing.T) {
-	literal := func() backoff.BackOff {
-		return &backoff.ExponentialBackOff{
-			InitialInterval: 200 * time.Millisecond, Multiplier: 1, MaxInterval: time.Second, MaxElapsedTime: 500 * time.Millisecond,
-		}
-	}
-	for _, policy := range []retry.Policy{retry.From(literal), func() retry.Backoff { return literal() }} {
-		bubble(t, func(t *testing.T) {
-			store := newFaults()
-			rival(t, store, "a", time.Hour)
-			g := newGuard(t, store, guard.WaitBy(policy), guard.Wait(time.Minute))
-			(<-startCall(t, g.Name("a"))).is(t, guard.ErrHeld, 402*time.Millisecond)
-			require.NoError(t, g.Close(t.Context()))
-		})
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cenkalti/backoff/v4"
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -67,5 +68,22 @@ func TestWhatEndsAWait(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestALiteralOfBackoffEndsAWaitAtItsMaxElapsedTime(t *testing.T) {
+	literal := func() backoff.BackOff {
+		return &backoff.ExponentialBackOff{
+			InitialInterval: 200 * time.Millisecond, Multiplier: 1, MaxInterval: time.Second, MaxElapsedTime: 500 * time.Millisecond,
+		}
+	}
+	for _, policy := range []retry.Policy{retry.From(literal), func() retry.Backoff { return literal() }} {
+		bubble(t, func(t *testing.T) {
+			store := newFaults()
+			rival(t, store, "a", time.Hour)
+			g := newGuard(t, store, guard.WaitBy(policy), guard.Wait(time.Minute))
+			(<-startCall(t, g.Name("a"))).is(t, guard.ErrHeld, 402*time.Millisecond)
+			require.NoError(t, g.Close(t.Context()))
+		})
 	}
 }
