@@ -6,10 +6,17 @@ import (
 	"time"
 )
 
+// requestLimiter is a store whose requests consist of many steps, each with its own time limit, as on a Redlock.
+// Starting such a request again before RequestLimit has passed would only throw its progress away.
+type requestLimiter interface{ RequestLimit() time.Duration }
+
 // insist repeats a request about name until it is answered, for 30 s at most. The time limit of
 // an attempt doubles whenever it is reached, so a slow link works and a lost request costs little.
 func (g *core) insist(ctx context.Context, name string, request func(context.Context) error) error {
 	limit, rest := 2*g.attemptLimit(tryLimit/2), 20*time.Millisecond // A request may take several round trips.
+	if store, ok := As[requestLimiter](g.store); ok {
+		limit = max(limit, store.RequestLimit())
+	}
 	var last error
 	began := time.Now()
 	for end := began.Add(downFor); ctx.Err() == nil; rest = min(2*rest, time.Second/2) {

@@ -33,6 +33,10 @@ func (q *quorum) poll(ctx context.Context, r guard.Request, v *votes) (fence.Tok
 		if len(v.held) > 0 && q.silent(v) {
 			return true // rivals will ask again, and so will we
 		}
+		tokensDiffer := granted >= q.need && token.votes < q.need
+		if tokensDiffer && q.silent(v) {
+			return true // A write-back settles the token sooner than a silent node would.
+		}
 		if final := countPermanent(v.errs); granted+pending < q.need && final < q.need && final+pending >= q.need {
 			return false // The remaining nodes decide whether this is an outage or final.
 		}

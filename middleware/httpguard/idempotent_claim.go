@@ -17,6 +17,9 @@ const (
 	maxRecord  = 64 << 10        // This is the limit of guard.Save.
 	storeWait  = 2 * time.Second // A client waits this long for one step, as it does for a release.
 	persistFor = time.Minute     // This outlasts a failover.
+
+	// tripsPerRead leaves room for a holder's read on a Redlock, which takes up to seven round trips.
+	tripsPerRead = 10
 )
 
 // record is the value that is saved beside the lock of a key. It is a stored format.
@@ -52,6 +55,7 @@ type claim struct {
 	keep        time.Duration
 	request, id string
 	lock        *guard.Lock
+	trip        time.Duration // Acquiring the lock took this long. That is a second at most, since it does not wait.
 
 	done func() // It ends the tracking of ctx, which lasts until the outcome is stored.
 }
@@ -90,7 +94,10 @@ func (c *claim) begin(locks *guard.Guard) (*response, error) {
 		return nil, err
 	}
 	c.ctx, c.done = context.WithoutCancel(tracked), done
-	if c.lock, err = guard.Acquire(c.ctx, c.name); err == nil {
+	asked := time.Now()
+	c.lock, err = guard.Acquire(c.ctx, c.name)
+	c.trip = time.Since(asked)
+	if err == nil {
 		return c.beginLocked()
 	}
 	c.done()
@@ -102,8 +109,11 @@ func (c *claim) begin(locks *guard.Guard) (*response, error) {
 	return nil, err
 }
 
+// readLimit is how long a read of the record may take. It is longer if the store has proved to be distant.
+func (c *claim) readLimit() time.Duration { return max(storeWait, tripsPerRead*c.trip) }
+
 func (c *claim) beginLocked() (*response, error) {
-	ctx, cancel := context.WithTimeout(c.lock.Context(), 2*storeWait)
+	ctx, cancel := context.WithTimeout(c.lock.Context(), c.readLimit()+storeWait)
 	defer cancel()
 	earlier, err := c.load(ctx)
 	if err == nil && earlier == nil {
@@ -143,7 +153,7 @@ func hopeless(err error) bool { return retry.IsPermanent(err) && !errors.Is(err,
 
 // load returns nil if the key is unused.
 func (c *claim) load(ctx context.Context) (*record, error) {
-	ctx, cancel := context.WithTimeout(ctx, storeWait)
+	ctx, cancel := context.WithTimeout(ctx, c.readLimit())
 	defer cancel()
 	saved, found, err := guard.Load[record](ctx, c.name)
 	if !found {
