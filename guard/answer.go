@@ -33,10 +33,10 @@ func obstacleOf(l *Lease) obstacle {
 
 // hear records the answer to the last request, and returns what it means for the caller. ErrLost means
 // that the request has to be repeated with a new owner.
-func (q *queue) hear(ctx context.Context, got grant, err error) error {
+func (q *queue) hear(ctx context.Context, got grant, answer error) error {
 	in := q.inquiry
 	in.inFlight = false
-	err = q.interpret(ctx, got, err)
+	err := q.interpret(ctx, got, answer)
 	if err == nil {
 		*in = inquiry{opener: in.opener}
 		q.requests.answered = q.requests.sent
@@ -54,7 +54,8 @@ func (q *queue) hear(ctx context.Context, got grant, err error) error {
 	}
 	held, refused := errors.AsType[*HeldError](err)
 	hasPosition := refused && held.Wake != nil
-	in.known = in.known || hasPosition || mayBeGranted(err)
+	mayHaveLease := mayBeGranted(err) || mayBeGranted(answer) // The interpreted error may lack the store's flags.
+	in.known = in.known || hasPosition || mayHaveLease
 	if !in.known {
 		in.request = Request{} // It has left nothing at the store.
 	}

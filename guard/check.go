@@ -12,8 +12,8 @@ type Checker interface {
 	// probe, except on kubestore, where each call costs the cluster several writes.
 	Check(ctx context.Context) error
 
-	// Diagnose takes, queues for, renews and releases a lock with a name of its own, saves a value,
-	// and reads the settings that guarantees depend on. What it leaves behind expires.
+	// Diagnose takes, queues for, renews and releases a lock with a name of its own, saves a value and loads
+	// it again, and reads the settings that guarantees depend on. What it leaves behind expires.
 	Diagnose(ctx context.Context) Findings
 
 	// Address names the servers for error messages, without credentials and without a request.

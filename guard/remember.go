@@ -118,6 +118,9 @@ func (c *call) confirmValue(ctx context.Context, l Lease) error {
 	r := Request{Name: l.Name, Owner: newOwner(), TTL: l.TTL, Label: l.Label}
 	probe, err := c.guard.store.Acquire(ctx, r)
 	if held, ok := errors.AsType[*HeldError](err); ok {
+		if mayBeGranted(err) {
+			c.undo(Lease{Request: r})
+		}
 		if held.Value != l.Value {
 			return ErrLost
 		}

@@ -61,13 +61,14 @@ func (q *queue) askTogether(ctx context.Context, requests []Request) {
 			if err == nil || errors.Is(err, ErrHeld) {
 				q.inquiry.silent = time.Now() // The store has answered, and owes only the rest.
 			}
+			if errors.Is(err, ErrHeld) {
+				q.requests.refusals++
+			}
 			switch {
 			case err == nil && q.admitFirst(r, grant{lease: lease, term: renew.Term{Asked: asked, Until: lease.Until}}):
 				granted++
 			case err == nil:
 				q.core.undoLocked(lease, time.Now())
-			case errors.Is(err, ErrHeld):
-				q.requests.refusals++
 			case mayBeGranted(err):
 				q.core.undoLocked(Lease{Request: r}, time.Now())
 			}

@@ -121,11 +121,22 @@ func breaks(err error) bool {
 	return code == "" || code == readOnly || strings.HasPrefix(code, serverEnds) || strings.HasPrefix(code, connectionClass) && !unprepared(err)
 }
 
+// rollbacks begin the SQLSTATEs with which the server itself fails a statement. The classes 58 and XX are
+// missing because a pooler may report its own trouble with them, and 40003 means that the outcome is unknown.
+var rollbacks = []string{"0A", "2", "3", serializationFailure, "40P01", "42", "53", "54", "55", "57014", "P0"}
+
+// rolledBack reports whether a statement that was sent is known to have changed nothing.
+func rolledBack(err error) bool {
+	code := sqlState(err)
+	isListed := slices.ContainsFunc(rollbacks, func(start string) bool { return strings.HasPrefix(code, start) })
+	return !breaks(err) && (isListed || unprepared(err))
+}
+
 // mayBeOneCall reports whether a statement was rolled back for a reason that only one of its calls may have.
 func mayBeOneCall(err error) bool {
 	_, unsent := errors.AsType[*connectError](err)
 	code := sqlState(err)
-	return !unsent && !breaks(err) && !slices.Contains(missing, code) && code != insufficientPrivilege
+	return !unsent && rolledBack(err) && !slices.Contains(missing, code) && code != insufficientPrivilege
 }
 
 // explain turns the outcome of a statement into the store's error. access is that of the statement: what

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/guard/pgstore"
 	"github.com/holdfast-go/holdfast/retry"
 )
@@ -55,6 +56,8 @@ func (s *server) QueryContext(_ context.Context, query string, args []driver.Nam
 		return nil, err
 	}
 	switch {
+	case strings.Contains(query, "holdfast_acquire") && strings.Contains(args[0].Value.(string), "taken"):
+		return &row{"held", 1, 1, 1, 1000, false, "rival", "", "", false}, nil
 	case strings.Contains(query, "holdfast_acquire"):
 		return &row{"granted", 1, 1, 1, 0, false, "", "", "", false}, nil
 	case strings.Contains(query, "holdfast_renew"):
@@ -188,4 +191,22 @@ func TestAFinalRefusalAfterALostAnswerLeavesSomethingToRelease(t *testing.T) {
 		assert.True(t, final(err), "%v", err)
 		assert.ErrorAs(t, err, new(interface{ MaybeGranted() bool }))
 	})
+}
+
+func TestOnlyAKnownRollbackLetsALaterRefusalSpeakForTheOwner(t *testing.T) {
+	for code, mayHaveRun := range map[string]bool{
+		"": true, "08P01": true, "57P01": true, "40003": true, "58000": true, "XX000": true,
+		"55P03": false, "57014": false, "53100": false, "42501": false, "26000": false,
+	} {
+		onFakeServer(t, func(t *testing.T, fake *server, s *pgstore.Store) {
+			r := guard.Request{Name: "taken", Owner: strings.Repeat("a", 22), TTL: time.Minute}
+			fake.refusal.Store(&refusal{"holdfast_acquire", serverError{code, "failure"}})
+			_, err := s.Acquire(t.Context(), r)
+			require.Error(t, err)
+			fake.refusal.Store(nil)
+			_, err = s.Acquire(t.Context(), r)
+			require.ErrorIs(t, err, guard.ErrHeld)
+			assert.Equal(t, mayHaveRun, storekit.IsMaybeGranted(err), "SQLSTATE %q", code)
+		})
+	}
 }

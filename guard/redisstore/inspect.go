@@ -276,7 +276,7 @@ func (e *engine) explainScan(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return e.judge(ctx, &e.access.scan, "*", err, explain("*", err))
+	return e.judge(ctx, &e.access.scan, "*", err, e.explainServer(ctx, "*", err))
 }
 
 // readAll reads the names, a few at a time.

@@ -2,7 +2,6 @@ package redisstore
 
 import (
 	"context"
-	"slices"
 	"strconv"
 	"time"
 
@@ -15,8 +14,6 @@ var (
 	delex          = releaseScript.Native("delex", 2)
 	nativeCommands = map[string]*lane.Script{"delex": delex, "delifeq": releaseScript.Native("delifeq", 1)}
 	nativeAnswers  = map[string]string{"1": "D", "0": "S"}
-	// After any other error the command may have run, since a proxy reports a lost answer as an error.
-	refusalCodes = slices.Concat(permanentCodes, unsupportedCodes, []string{"should be of string type"})
 )
 
 // native is what a store knows about the native release of one node.

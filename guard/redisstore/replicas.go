@@ -2,7 +2,6 @@ package redisstore
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -88,9 +87,12 @@ func (e *engine) awaitReplicas() error {
 	}
 	e.lanes.AwaitReplicas(e.replicas, limit)
 	// The other scripts write whenever they grant or renew.
-	e.writing = map[*lane.Script]*lane.Script{}
-	for _, s := range []*lane.Script{cmp.Or(e.claim.enter, enterScript), cmp.Or(e.claim.exit, exitScript), saveScript, loadScript} {
-		e.writing[s] = s.Wrap("local function run()\n", "end\n"+lua("confirm"))
+	confirming := func(s *lane.Script, key string) *lane.Script {
+		return s.Wrap("local function run()\n", "end\n"+strings.ReplaceAll(lua("confirm"), "KEYS[1]", key))
+	}
+	e.writing = map[*lane.Script]*lane.Script{loadScript: confirming(loadScript, "KEYS[2]")} // A reader leaves the lease alone.
+	for _, s := range []*lane.Script{cmp.Or(e.claim.enter, enterScript), cmp.Or(e.claim.exit, exitScript), saveScript} {
+		e.writing[s] = confirming(s, "KEYS[1]")
 	}
 	return nil
 }
@@ -109,12 +111,4 @@ func (e *engine) confirmed(s *lane.Script) *lane.Request {
 // of its loss in any case, but a repeated release gets O for the cool-down that it has stored.
 func (a answer) needsReplicas(renewal bool) bool {
 	return a.kind == 'G' || !renewal && strings.IndexByte("HVWDO", a.kind) >= 0
-}
-
-// undoUnconfirmed abandons r if the server has run its script and does not allow WAIT. A Guard
-// would not, because it assumes that nothing was granted after a permanent error.
-func (s *Store) undoUnconfirmed(ctx context.Context, r guard.Request, res result, err error) {
-	if s.replicas > 0 && res.unknown && isPermanent(err) && lane.IsServerError(err) {
-		_ = s.Release(ctx, guard.Lease{Request: r}) // The lease expires otherwise.
-	}
 }

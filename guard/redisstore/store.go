@@ -63,7 +63,7 @@ func (s *Store) take(ctx context.Context, r guard.Request, grace int64) (guard.L
 		res, err := s.call(ctx, &s.access.acquire, r.Name, s.acquireRequest(r, grace))
 		s.remember(&r, res)
 		if err != nil && (r.Queue || !isOutOfMemory(err)) { // else the name may be held, which takes none to find out
-			s.undoUnconfirmed(ctx, r, res, err)
+			s.undoHalfDone(ctx, r, res, err)
 			return guard.Lease{}, err
 		}
 		if err == nil && res.answer.kind == 'G' {
@@ -122,7 +122,7 @@ func (s *Store) enter(ctx context.Context, r guard.Request, w *waiter, grace int
 	res, err := s.call(ctx, s.access.entering(r), r.Name, s.enterRequest(r, channel, w, grace))
 	s.remember(&r, res)
 	if err != nil {
-		s.undoUnconfirmed(ctx, r, res, err)
+		s.undoHalfDone(ctx, r, res, err)
 		if !res.unknown {
 			s.wakes.drop(r.Owner) // it has no place, and nobody will release it
 		}

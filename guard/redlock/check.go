@@ -35,7 +35,7 @@ func (q *quorum) Address() string {
 }
 
 // Diagnose implements [guard.Checker]. A minority of unfit nodes is only a warning, unless one
-// evicts keys: that node would vote for a second holder.
+// evicts keys: that node would vote for a second holder. Nodes that share their keys are an error too.
 func (q *quorum) Diagnose(ctx context.Context) guard.Findings {
 	// Saving and inspecting would wait for a frozen node. They are tested on each node instead.
 	locks := struct{ guard.Store }{q}
@@ -43,7 +43,10 @@ func (q *quorum) Diagnose(ctx context.Context) guard.Findings {
 	if errors.Is(found.Err(), guard.ErrInvalid) { // The nodes have a short redisstore.MaxTTL.
 		found = probe.Run(ctx, locks, probe.Options{TTL: time.Second})
 	}
-	nodes, fit := q.diagnoseNodes(ctx)
+	nodes, shared, fit := q.diagnoseNodes(ctx)
+	if len(shared) > 0 { // On such nodes the lock works by chance, or fails with a misleading error.
+		found = shared
+	}
 	for _, f := range nodes {
 		if f.Err != nil && fit >= q.need && f.Topic != "eviction" {
 			f.Advice, f.Err = "repair this node while a majority still works: "+f.Err.Error(), nil
@@ -53,7 +56,8 @@ func (q *quorum) Diagnose(ctx context.Context) guard.Findings {
 	return found
 }
 
-func (q *quorum) diagnoseNodes(ctx context.Context) (guard.Findings, int) {
+// diagnoseNodes returns the findings of each node, those of [quorum.findSharedKeys], and the number of fit nodes.
+func (q *quorum) diagnoseNodes(ctx context.Context) (each, shared guard.Findings, fitNodes int) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var (
@@ -69,11 +73,28 @@ func (q *quorum) diagnoseNodes(ctx context.Context) (guard.Findings, int) {
 			}
 		})
 	}
+	shared = q.findSharedKeys(ctx)
 	all.Wait()
 	if linger != nil {
 		linger.Stop()
 	}
-	return slices.Concat(found...), int(fit.Load())
+	return slices.Concat(found...), shared, int(fit.Load())
+}
+
+// findSharedKeys reports each node that sees the locks of another. Addresses cannot show that: one server may
+// have several, and its databases have the same.
+func (q *quorum) findSharedKeys(ctx context.Context) (found guard.Findings) {
+	stores := make([]guard.Store, len(q.nodes))
+	for i, n := range q.nodes {
+		stores[i] = n.Store
+	}
+	for _, pair := range probe.Overlaps(ctx, stores, shortTTL) {
+		err := fmt.Errorf("%w: nodes %d and %d share their keys, so they are one server or one Cluster; "+
+			"give each node an independent server, or use that server or Cluster as one store without a Redlock",
+			guard.ErrUnsupported, q.nodes[pair[0]].number, q.nodes[pair[1]].number)
+		found = append(found, guard.Finding{Topic: "connection", Text: "the nodes are not independent", Err: err})
+	}
+	return found
 }
 
 func (n *node) diagnose(ctx context.Context) (found guard.Findings) {
@@ -91,8 +112,9 @@ func (n *node) diagnose(ctx context.Context) (found guard.Findings) {
 	}
 	for i := range found {
 		f := &found[i]
-		if f.Server = cmp.Or(f.Server, server); f.Err != nil {
-			f.Err = fmt.Errorf("%s: %w", f.Server, f.Err)
+		f.Server, f.Advice = cmp.Or(f.Server, server), forNode(f.Advice)
+		if f.Err != nil {
+			f.Err = fmt.Errorf("%s: %w", f.Server, nodeError{f.Err})
 		}
 	}
 	return found

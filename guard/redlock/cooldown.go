@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // shortTTL is a TTL that every node grants. The restart grace outlasts it, so a cool-down that is
@@ -96,8 +97,10 @@ func (q *quorum) copyCoolDown(ctx context.Context, want guard.State, n *node) {
 	r := guard.Request{Name: want.Name, Owner: ownerOf(rand.Text(), 1), TTL: shortTTL, Label: want.Holder, Trace: want.Trace, Grace: true}
 	l, err := n.occupy(ctx, r, nil)
 	if err != nil {
-		n.withdraw(r.Owner)
-		return // A grant whose answer was lost ends within shortTTL.
+		if !storekit.LeftNothing(r, err) {
+			n.clean(guard.Lease{Request: r})
+		}
+		return
 	}
 	if n.mirror(ctx, l, want.Token) == nil {
 		if current, ok := q.confirmCoolDown(ctx, want); ok && current.Token == want.Token {

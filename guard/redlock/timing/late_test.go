@@ -10,7 +10,9 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/guard/redlock"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -178,4 +180,34 @@ func TestEveryNodesErrorIsTold(t *testing.T) {
 	assert.NotContains(t, err.Error(), "node 4: ")
 	eventually(t, "the others' grants are undone", func() bool { return ns.holder(t, 3, "x")+ns.holder(t, 4, "x") == "" })
 	p.mend(2)
+}
+
+// The first two nodes each get the request only after its copy was refused and the holder has left. The third
+// is free, so the round needs both refusals.
+func TestLateRequestsWhoseCopiesWereRefusedLeaveNoLease(t *testing.T) {
+	t.Parallel()
+	const name = "late-order"
+	ns := start(t, 3)
+	links := []*link.Late{link.StartLate(t, ns[0].Addr()), link.StartLate(t, ns[1].Addr())}
+	g := guard.Must(guard.New(redlockOn(t, redistest.ClientAt(t, links[0].Addr()), redistest.ClientAt(t, links[1].Addr()), ns[2].rdb)))
+	holder := request(name)
+	holder.TTL = time.Hour
+	direct, leases := make([]guard.Store, len(links)), make([]guard.Lease, len(links))
+	for i, late := range links {
+		direct[i] = guard.Must(redisstore.New(ns[i].rdb))
+		leases[i] = acquire(t, direct[i], holder)
+		late.Catch(name)
+	}
+
+	ran, err := guard.Try(t.Context(), g.Name(name), nothing)
+	require.NoError(t, err)
+	require.False(t, ran)
+	for i, late := range links {
+		require.NoError(t, direct[i].Release(t.Context(), leases[i]))
+		late.Deliver(t)
+	}
+	for i := range ns { // A lease of the default TTL would outlast this wait.
+		eventually(t, "no lease is left", func() bool { return ns.holder(t, i, name) == "" })
+	}
+	require.NoError(t, g.Close(t.Context()))
 }

@@ -49,7 +49,7 @@ var table = []row{
 	{"guard/kubestore", "guard guard/casstore guard/internal/probe internal/kubeclient guard/internal/storekit internal/untraced", "net/http is the interface to client-go"},
 	{"internal/kubeclient", "", "kubestore and the command share it"},
 	{"guard/job", "internal/advice guard fence retry internal/runs github.com/robfig/cron/v3 internal/untraced", "a verb needs only the exported API of guard; the stored format is shared with OncePer"},
-	{"guard/redlock", "guard guard/internal/probe guard/internal/mirror fence internal/runs guard/internal/storekit internal/untraced", "one store made of several"},
+	{"guard/redlock", "internal/advice guard guard/internal/probe guard/internal/mirror fence internal/runs guard/internal/storekit internal/untraced", "one store made of several"},
 	{"guard/memstore", "guard guard/internal/record guard/internal/probe guard/internal/mirror fence retry guard/internal/storekit" + system, "tests of users run with it and should build fast"},
 	{"guard/redisstore", "internal/advice guard/internal/probe guard/internal/mirror guard fence guard/redisstore/internal/lane internal/runs guard/internal/storekit internal/untraced" + goRedis, ""},
 	{"guard/redisstore/internal/lane", "guard/internal/storekit internal/untraced" + goRedis, ""},

@@ -1,0 +1,95 @@
+package redisstore_test
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/testenv/clienttest"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+)
+
+func TestALateRequestWhoseCopyWasRefusedLeavesNoLease(t *testing.T) {
+	t.Parallel()
+	for kind, opts := range map[string][]guard.Option{"exclusive": nil, "permit": {guard.AtMost(2)}} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			server, admin, rdb := user(t, documentedRights(t, "")...)
+			late := link.StartLate(t, server.Addr())
+			delayed := redistest.ClientAt(t, late.Addr(), func(o *redis.Options) {
+				o.Username, o.Password, o.DisableIdentity = "app", "secret", true
+			})
+			clienttest.LateRequestLeavesNoLease(t, late, newStore(t, delayed), newStore(t, rdb), opts...)
+			assert.Empty(t, denials(t, admin))
+		})
+	}
+}
+
+func TestOnlyKnownRepliesProveThatARequestDidNotRun(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	for reply, didNotRun := range map[string]bool{
+		"LOADING Redis is loading the dataset in memory":        true,
+		"READONLY You can't write against a read only replica.": true,
+		"ERR max number of clients reached":                     true,
+		"ERR This Redis command is not allowed from script":     true,
+		"ERR Error running script: -READONLY You can't write":   true,
+		"ERR Connection timed out":                              false,
+		"upstream failure":                                      false,
+		"TIMEOUT no answer from the shard":                      false,
+	} {
+		p := redistest.NewProxy(t, server.Addr())
+		p.Answer(redistest.Match{Command: "EVALSHA EVAL", Times: -1}, "-"+reply)
+		_, err := newStore(t, p.Client(t, redistest.Unhurried)).Acquire(t.Context(), request("x"))
+		require.ErrorContains(t, err, reply)
+		assert.Equal(t, didNotRun, storekit.IsNeverSent(err), reply)
+	}
+}
+
+func TestAGrantThatAProxyReportsAsAnErrorIsReusedOrReleased(t *testing.T) {
+	t.Parallel()
+	for wait, want := range map[time.Duration]error{0: guard.ErrUnavailable, 20 * time.Second: nil} {
+		server := backend(t)
+		var failed atomic.Bool
+		proxy := scriptProxy(t, func(tag string, args []any) (string, error) {
+			text, err := server.Do(context.Background(), args...).Text()
+			if tag == "x" && !failed.Swap(true) {
+				return "", errors.New("upstream failure")
+			}
+			return text, err
+		})
+		g := newGuard(t, redistest.ClientAt(t, proxy, redistest.Unhurried), guard.TTL(time.Hour))
+		require.ErrorIs(t, guard.Do(t.Context(), g.Name("x").Wait(wait), nothing), want)
+		require.NoError(t, g.Close(t.Context()))
+		assert.Empty(t, value(t, server, leaseKey("x")))
+	}
+}
+
+// The first script grants the lease, but its answer is lost. Its copy refers to the second script, which is rejected.
+func TestARejectedCopyDoesNotHideTheGrantOfTheOriginal(t *testing.T) {
+	t.Parallel()
+	_, direct, p, store := proxiedStore(t)
+	p.SwallowAndCut(call(t, "acquire"))
+	p.Answer(every(call(t, "enter")), "-BUSY Redis is busy running a script")
+	g := guardOn(t, store)
+	require.ErrorIs(t, guard.Do(t.Context(), g.Name("x").Wait(0), unreached(t)), guard.ErrUnavailable)
+	require.NoError(t, g.Close(t.Context()))
+	assert.Empty(t, value(t, direct, leaseKey("x")))
+}
+
+func TestAScriptThatLacksARightAfterItsGrantLeavesNoPermit(t *testing.T) {
+	t.Parallel()
+	_, admin, rdb := user(t, append(documentedRights(t, ""), "-pexpire")...)
+	g := newGuard(t, rdb, guard.AtMost(2))
+	require.ErrorIs(t, guard.Do(t.Context(), g.Name("x"), unreached(t)), guard.ErrUnavailable)
+	assert.Zero(t, admin.Exists(t.Context(), leaseKey("x")).Val())
+}

@@ -1,0 +1,38 @@
+package clienttest
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
+)
+
+// LateRequestLeavesNoLease delays the request of a Try until its copy was refused and the holder has left. The
+// request arrives after the caller's Guard has closed. direct is a store on the same server without the link.
+func LateRequestLeavesNoLease(t *testing.T, late *link.Late, delayed, direct guard.Store, opts ...guard.Option) {
+	t.Helper()
+	const name = "late-order"
+	ctx, nothing := t.Context(), func(context.Context) error { return nil }
+	caller, other := guard.Must(guard.New(delayed, opts...)), guard.Must(guard.New(direct))
+	require.NoError(t, guard.Do(ctx, caller.Name("warm-up"), nothing))
+	holder, err := guard.Acquire(ctx, other.Name(name))
+	require.NoError(t, err)
+
+	late.Catch(name)
+	ran, err := guard.Try(ctx, caller.Name(name), nothing)
+	require.NoError(t, err)
+	require.False(t, ran)
+	require.NoError(t, holder.Release())
+	require.NoError(t, caller.Close(ctx))
+	late.Deliver(t)
+
+	inspector, _ := guard.As[guard.Inspector](direct)
+	holders, _, err := inspector.Inspect(ctx, name)
+	require.NoError(t, err)
+	assert.Empty(t, holders)
+	require.NoError(t, other.Close(ctx))
+}
