@@ -86,6 +86,9 @@
 //
 // # Behind a proxy or on a Cluster
 //
+// Every script about a name has the lease as its first key, so a proxy need not know hash tags. Only on a
+// Cluster does [Store.Load] leave that key out, so that values stay readable while their slot moves.
+//
 // The script of [Store.ListJobs] declares no keys, so a sharding proxy may pass it to just one server. The
 // store notices that and reads all values instead, unless the proxy's own SCAN covers all servers in one
 // reply. With [Replicas], the names in the first slot of a new Cluster node are unavailable while it

@@ -93,3 +93,18 @@ func TestAScriptThatLacksARightAfterItsGrantLeavesNoPermit(t *testing.T) {
 	require.ErrorIs(t, guard.Do(t.Context(), g.Name("x"), unreached(t)), guard.ErrUnavailable)
 	assert.Zero(t, admin.Exists(t.Context(), leaseKey("x")).Val())
 }
+
+func TestASharedCallThatAProxyFailsMayHaveRun(t *testing.T) {
+	t.Parallel()
+	server, p, store, _ := bunches(t)
+	names := []string{"a", "b"}
+	for _, name := range names {
+		acquire(t, newStore(t, server.Client(t)), request(name))
+	}
+	p.Answer(call(t, "acquire"), "-upstream failure")
+	together(t, store, len(names), func(i int) {
+		_, err := store.Acquire(t.Context(), request(names[i]))
+		assert.True(t, storekit.IsMaybeGranted(err))
+		assert.ErrorIs(t, err, guard.ErrHeld)
+	})
+}
