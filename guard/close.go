@@ -190,7 +190,7 @@ func (g *core) stopRenewing() (running workList, pending []string) {
 			running.add(c)
 		}
 	}
-	for _, u := range g.undos {
+	for _, u := range slices.Concat(g.undos.pending, g.outageUndos.pending) {
 		pending = append(pending, u.lease.Name)
 	}
 	return running, slices.AppendSeq(pending, maps.Values(g.sending))

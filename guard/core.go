@@ -34,9 +34,7 @@ type core struct {
 	kept     int                    // how many are
 	working  []*call                // calls whose work has begun
 	busy     int                    // calls, and goroutines that work for them
-	undos    []undo                 // the last one is next
 	sending  map[string]string      // the names of the undos that are on their way, by owner
-	undoing  int                    // goroutines that work on undos
 	probing  int                    // This many goroutines send one release each, see probeLocked.
 	stage    stage
 	stopping int           // calls of ShutdownWith whose servers may still accept requests
@@ -45,6 +43,9 @@ type core struct {
 	left     []string      // names that could not be given back
 	stuck    []undo        // leases that the store will never take back
 	sweep
+
+	undos       undoList
+	outageUndos undoList // It has the owners whose last request failed, see abandonLocked.
 
 	shared    map[string]sharedName
 	scheduled int // This many waiting calls of all queues have a schedule of their own.

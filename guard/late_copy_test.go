@@ -57,7 +57,7 @@ func TestACallThatGivesUpAbandonsAnOwnerWhoseCopyWasRefused(t *testing.T) {
 		bubble(t, func(t *testing.T) {
 			store := newRepeating()
 			g, holder := newGuard(t, store), rival(t, store.Store, "x", time.Minute)
-			require.IsType(t, &guard.HeldError{}, guard.Do(t.Context(), g.Name("x").Wait(wait), nothing))
+			require.ErrorIs(t, guard.Do(t.Context(), g.Name("x").Wait(wait), nothing), guard.ErrHeld)
 			require.NoError(t, g.Close(t.Context()))
 			require.NoError(t, store.Store.Release(t.Context(), holder))
 			assert.Zero(t, store.deliver(t), "Wait(%v)", wait)
@@ -137,5 +137,37 @@ func TestRememberAbandonsTheRequestThatConfirmsItsResult(t *testing.T) {
 		require.NoError(t, err)
 		time.Sleep(2 * time.Second)
 		assert.Zero(t, store.deliver(t))
+	})
+}
+
+// A proxy answers each request for its dead shard with an error, which leaves the outcome unknown.
+func TestTheOwnersOfADeadShardDoNotHoldUpOtherReleases(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newRepeating()
+		healthy := store.acquire
+		store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+			if r.Name == "dead" {
+				return guard.Lease{}, broken()
+			}
+			return healthy(ctx, r)
+		}
+		store.release = func(ctx context.Context, l guard.Lease) error {
+			if l.Name == "dead" {
+				return broken()
+			}
+			return store.Store.Release(ctx, l)
+		}
+		g, holder := newGuard(t, store), rival(t, store.Store, "x", time.Minute)
+		for i := range 200 {
+			if i == 100 {
+				require.ErrorIs(t, guard.Do(t.Context(), g.Name("x").Wait(0), nothing), guard.ErrHeld)
+			}
+			require.ErrorIs(t, guard.Do(t.Context(), g.Name("dead").Wait(0), nothing), guard.ErrUnavailable)
+			time.Sleep(50 * time.Millisecond)
+		}
+		require.NoError(t, store.Store.Release(t.Context(), holder))
+		assert.Zero(t, store.deliver(t))
+		assert.Less(t, store.releases.Load(), int32(20), "the dead shard gets about one release a second")
+		require.ErrorContains(t, g.Close(t.Context()), `["dead"]`)
 	})
 }

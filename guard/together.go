@@ -70,7 +70,7 @@ func (q *queue) askTogether(ctx context.Context, requests []Request) {
 			case err == nil:
 				q.core.undoLocked(lease, time.Now())
 			case mayBeGranted(err):
-				q.core.undoLocked(Lease{Request: r}, time.Now())
+				q.core.abandonLocked(r, err)
 			}
 		})
 	}

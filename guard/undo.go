@@ -25,25 +25,47 @@ type undo struct {
 	until time.Time // then it is over by itself
 }
 
+// undoList holds undos for the goroutines that send them. Guard.mu protects it.
+type undoList struct {
+	pending []undo // The last one is next.
+	workers int
+}
+
 // undoLocked gives l back in the background, as was first tried at since. With l.Token
 // 0 it abandons the owner.
-func (g *core) undoLocked(l Lease, since time.Time) {
+func (g *core) undoLocked(l Lease, since time.Time) { g.addUndo(&g.undos, l, since) }
+
+// abandonLocked abandons the owner of r, whose last answer was err. While one shard is down, each call for it
+// leaves an owner that cannot be released. These have their own list, or they would hold up the leases of other shards.
+func (g *core) abandonLocked(r Request, err error) {
+	list := &g.undos
+	if errors.Is(err, ErrUnavailable) {
+		list = &g.outageUndos
+	}
+	g.addUndo(list, Lease{Request: r}, time.Now())
+}
+
+func (g *core) addUndo(list *undoList, l Lease, since time.Time) {
 	now := time.Now()
 	u := undo{l, since, now.Add(l.TTL)}
 	if l.Token == 0 {
 		u.until = now.Add(max(l.TTL, lateFor))
 	}
-	if len(g.undos) >= undoMost && g.stage == serving { // Afterwards the leases that are held bound the list.
+	if len(list.pending) >= undoMost && g.stage == serving { // Afterwards the leases that are held bound the list.
 		if len(g.left) < undoMost {
-			g.left = append(g.left, g.undos[0].lease.Name)
+			g.left = append(g.left, list.pending[0].lease.Name)
 		}
-		g.undos = g.undos[1:]
+		list.pending = list.pending[1:]
 	}
-	g.undos = append(g.undos, u)
-	if g.undoing == 0 || g.hurries() {
-		g.undoing++
-		g.backgroundLocked(g.undoAll)
+	list.pending = append(list.pending, u)
+	if list.workers == 0 || g.hurries(list) {
+		g.addWorker(list)
 	}
+}
+
+func (g *core) addWorker(list *undoList) {
+	list.workers++
+	g.backgroundLocked(func() { g.undoAll(list) })
 }
 
 // probeLocked abandons the owner of a request that was cut off before any answer. Its release shows whether
@@ -51,7 +73,7 @@ func (g *core) undoLocked(l Lease, since time.Time) {
 // a dead shard. If it fails, it is repeated with them.
 func (g *core) probeLocked(l Lease) {
 	since := time.Now()
-	wouldQueue := g.undoing > 0 && g.stage == serving
+	wouldQueue := g.undos.workers > 0 && g.stage == serving
 	if !wouldQueue || g.probing >= undoers || g.evidence.suspectsName(l.Name) {
 		g.undoLocked(l, since)
 		return
@@ -78,24 +100,23 @@ func (g *core) probeLocked(l Lease) {
 // undoAll works on the list until it is empty, or until another goroutine is enough. What
 // was tried in vain has to wait until all others were tried: its server may be the only
 // one that is down.
-func (g *core) undoAll() {
+func (g *core) undoAll(list *undoList) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var tried *undo // until its outcome is known
 	defer func() {
 		if tried != nil { // a layer called runtime.Goexit
-			g.undos = append(g.undos, *tried)
+			list.pending = append(list.pending, *tried)
 		}
-		if g.undoing--; g.undoing == 0 && len(g.undos) > 0 {
-			g.undoing++
-			g.backgroundLocked(g.undoAll)
+		if list.workers--; list.workers == 0 && len(list.pending) > 0 {
+			g.addWorker(list)
 		}
 		g.forgetSuspectsIfIdle()
 	}()
-	for pause := 20 * time.Millisecond; len(g.undos) > 0; {
-		last := len(g.undos) - 1
-		u := g.undos[last]
-		g.undos = g.undos[:last]
+	for pause := 20 * time.Millisecond; len(list.pending) > 0; {
+		last := len(list.pending) - 1
+		u := list.pending[last]
+		list.pending = list.pending[:last]
 		by := u.until
 		if g.stage >= sealed || g.stage == draining && len(g.working) == 0 {
 			closed := slices.MaxFunc([]time.Time{u.since, g.answered}, time.Time.Compare).Add(g.attemptLimit(undoClosed))
@@ -113,14 +134,13 @@ func (g *core) undoAll() {
 		if released(err) {
 			g.noteLocked(&u.lease, err)
 			pause = 20 * time.Millisecond
-			if g.undoing < len(g.undos) && (g.undoing < undoers || g.hurries()) {
-				g.undoing++
-				g.backgroundLocked(g.undoAll)
+			if list.workers < len(list.pending) && (list.workers < undoers || g.hurries(list)) {
+				g.addWorker(list)
 			}
 			continue
 		}
-		g.undos = slices.Insert(g.undos, 0, u)
-		if g.undoing > 1 {
+		list.pending = slices.Insert(list.pending, 0, u)
+		if list.workers > 1 {
 			return
 		}
 		g.mu.Unlock()
@@ -132,14 +152,14 @@ func (g *core) undoAll() {
 
 // forgetSuspectsIfIdle drops the evidence of releases that were given up, which no answer would clear.
 func (g *core) forgetSuspectsIfIdle() {
-	if g.undoing == 0 && g.probing == 0 {
+	if g.undos.workers+g.outageUndos.workers+g.probing == 0 {
 		g.evidence.forgetSuspects()
 	}
 }
 
 // hurries reports whether another release may be sent at once, because Shutdown is out of time. Where
 // there is time few are sent, since requests that queue at a slow store may time out.
-func (g *core) hurries() bool { return g.stage >= hurrying && g.undoing < 256 }
+func (g *core) hurries(list *undoList) bool { return g.stage >= hurrying && list.workers < 256 }
 
 // noteLocked takes the final answer to a release. Close needs to know that the store still answers,
 // and which releases have failed for good, as on a client that was closed.
