@@ -18,7 +18,7 @@ var unknownSetup = regexp.MustCompile(`(?i)unknown command .(select|cluster)\b`)
 // explainServer is explain for a server that may be a Sentinel, which would otherwise pass for an old Redis.
 func (e *engine) explainServer(ctx context.Context, name string, err error) error {
 	if unknownSetup.MatchString(err.Error()) {
-		return fmt.Errorf("%w: the server is a Sentinel or a proxy; for a Sentinel, %w: %w", guard.ErrUnsupported, advice.RedisSentinel, err)
+		return fmt.Errorf("%w: the server is a Sentinel (or a proxy that lacks this command), %w: %w", guard.ErrUnsupported, advice.RedisSentinel, err)
 	}
 	if strings.Contains(err.Error(), "nknown command") {
 		if info, _ := e.serverInfo(ctx, name); isSentinel(info) {

@@ -6,10 +6,11 @@ import (
 	"github.com/holdfast-go/holdfast/internal/advice"
 )
 
-// forNode replaces advice that is right only for a store by itself. With a Cluster client for each node,
-// one server would cast all votes.
+// forNode replaces advice that is right only for a store by itself. With a Cluster or Sentinel client for each
+// node, one server would cast all votes.
 func forNode(text string) string {
-	return strings.ReplaceAll(text, advice.RedisCluster.Error(), advice.RedisClusterNode.Error())
+	text = strings.ReplaceAll(text, advice.RedisCluster.Error(), advice.RedisClusterNode.Error())
+	return strings.ReplaceAll(text, advice.RedisSentinel.Error(), advice.RedisSentinelNode.Error())
 }
 
 // nodeError is the error of a node, with the advice for a Redlock.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
@@ -65,7 +66,10 @@ func (s *service) onRedlock(trips ...time.Duration) http.Handler {
 	for i, trip := range trips {
 		nodes[i] = node{memstore.New(), trip}
 	}
-	locks := guard.Must(guard.New(guard.Must(redlock.New(nodes))))
+	store, err := redlock.New(nodes)
+	require.NoError(s.t, err)
+	locks, err := guard.New(store)
+	require.NoError(s.t, err)
 	return httpguard.Idempotent(locks, httpguard.Header("User"), time.Hour)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.runs.Add(1)
 		ok(w, r)

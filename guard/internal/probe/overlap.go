@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -32,9 +31,8 @@ func Overlaps(ctx context.Context, stores []guard.Store, ttl time.Duration) (pai
 		}
 	}
 	cleanUp(ctx, func(ctx context.Context) {
-		if releaseAll(ctx, attempts) {
-			reuseName(name)
-		}
+		releaseAll(ctx, attempts)
+		reuseName(name) // A lease that is left has another label, so it cannot mislead a later probe.
 	})
 	return pairs
 }
@@ -64,20 +62,15 @@ func (a attempt) wasRefusedFor(other attempt) bool {
 	return refused && held.Holder == other.request.Label
 }
 
-// releaseAll reports whether nothing is left of the attempts.
-func releaseAll(ctx context.Context, attempts []attempt) bool {
+func releaseAll(ctx context.Context, attempts []attempt) {
 	var all sync.WaitGroup
-	var failed atomic.Bool
 	for _, a := range attempts {
 		if storekit.LeftNothing(a.request, a.err) {
 			continue
 		}
 		all.Go(func() {
-			if storekit.Call("panic", func() error { return a.store.Release(ctx, a.lease) }) != nil {
-				failed.Store(true)
-			}
+			_ = storekit.Call("panic", func() error { return a.store.Release(ctx, a.lease) }) // It expires anyway.
 		})
 	}
 	all.Wait()
-	return !failed.Load()
 }

@@ -2,9 +2,11 @@ package timing_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -189,12 +191,15 @@ func TestLateRequestsWhoseCopiesWereRefusedLeaveNoLease(t *testing.T) {
 	const name = "late-order"
 	ns := start(t, 3)
 	links := []*link.Late{link.StartLate(t, ns[0].Addr()), link.StartLate(t, ns[1].Addr())}
-	g := guard.Must(guard.New(redlockOn(t, redistest.ClientAt(t, links[0].Addr()), redistest.ClientAt(t, links[1].Addr()), ns[2].rdb)))
+	clients := []*redis.Client{redistest.ClientAt(t, links[0].Addr()), redistest.ClientAt(t, links[1].Addr())}
+	g, err := guard.New(redlockOn(t, clients[0], clients[1], ns[2].rdb))
+	require.NoError(t, err)
 	holder := request(name)
 	holder.TTL = time.Hour
 	direct, leases := make([]guard.Store, len(links)), make([]guard.Lease, len(links))
 	for i, late := range links {
-		direct[i] = guard.Must(redisstore.New(ns[i].rdb))
+		direct[i], err = redisstore.New(ns[i].rdb)
+		require.NoError(t, err)
 		leases[i] = acquire(t, direct[i], holder)
 		late.Catch(name)
 	}
@@ -202,6 +207,7 @@ func TestLateRequestsWhoseCopiesWereRefusedLeaveNoLease(t *testing.T) {
 	ran, err := guard.Try(t.Context(), g.Name(name), nothing)
 	require.NoError(t, err)
 	require.False(t, ran)
+	require.NoError(t, errors.Join(g.Close(t.Context()), clients[0].Close(), clients[1].Close()), "the program ends")
 	for i, late := range links {
 		require.NoError(t, direct[i].Release(t.Context(), leases[i]))
 		late.Deliver(t)
@@ -209,5 +215,4 @@ func TestLateRequestsWhoseCopiesWereRefusedLeaveNoLease(t *testing.T) {
 	for i := range ns { // A lease of the default TTL would outlast this wait.
 		eventually(t, "no lease is left", func() bool { return ns.holder(t, i, name) == "" })
 	}
-	require.NoError(t, g.Close(t.Context()))
 }

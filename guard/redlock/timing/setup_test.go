@@ -20,7 +20,9 @@ func redlockOn(t *testing.T, clients ...redis.UniversalClient) guard.Store {
 	t.Helper()
 	stores := make([]guard.Store, len(clients))
 	for i, rdb := range clients {
-		stores[i] = guard.Stack(guard.Must(redisstore.New(rdb)), noGrace)
+		store, err := redisstore.New(rdb)
+		require.NoError(t, err)
+		stores[i] = guard.Stack(store, noGrace)
 	}
 	q, err := redlock.New(stores, redlock.NodeLimit(20*time.Second))
 	require.NoError(t, err)

@@ -17,7 +17,10 @@ func LateRequestLeavesNoLease(t *testing.T, late *link.Late, delayed, direct gua
 	t.Helper()
 	const name = "late-order"
 	ctx, nothing := t.Context(), func(context.Context) error { return nil }
-	caller, other := guard.Must(guard.New(delayed, opts...)), guard.Must(guard.New(direct))
+	caller, err := guard.New(delayed, opts...)
+	require.NoError(t, err)
+	other, err := guard.New(direct)
+	require.NoError(t, err)
 	require.NoError(t, guard.Do(ctx, caller.Name("warm-up"), nothing))
 	holder, err := guard.Acquire(ctx, other.Name(name))
 	require.NoError(t, err)
