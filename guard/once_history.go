@@ -28,6 +28,17 @@ func noHistory() history {
 
 func (h history) storeTime(t time.Time) time.Time { return h.clock.Add(t.Sub(h.loaded)).UTC() }
 
+// coolDownRounding is how early a cool-down may expire. The Guard, a Redlock and the server each
+// round it to milliseconds.
+const coolDownRounding = 5 * time.Millisecond
+
+// endedEarly reports whether somebody has ended the cool-down of run, given that h was loaded under
+// a later lease. It uses the store's clock at that read, which came after the grant. The time of
+// the request would prove nothing, since the cool-down may have expired while it was on its way.
+func (h history) endedEarly(run runs.Run) bool {
+	return h.clock.Before(run.Began.Add(run.CoolDown - coolDownRounding))
+}
+
 // unsupported reports whether a store will not take a record, for want of a migration or a right.
 func unsupported(err error) bool { return permanent(err) && !errors.Is(err, ErrLost) }
 

@@ -74,11 +74,10 @@ func (r *runner) resumeCoolDown(ctx context.Context) (skip bool, err error) {
 		r.earlier.Runs[0].State = runs.Dead
 	}
 	last := r.earlier.Last()
-	age := r.earlier.storeTime(r.call.began).Sub(last.Began)
-	if !r.covers(last, r.earlier) || age < last.CoolDown {
+	if !r.covers(last, r.earlier) || r.earlier.endedEarly(last) {
 		return false, nil
 	}
-	left := r.coolDown - age - time.Since(r.call.began)
+	left := last.Began.Add(r.coolDown).Sub(r.earlier.storeTime(time.Now()))
 	if left <= 0 {
 		return true, nil
 	}
