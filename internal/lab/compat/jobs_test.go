@@ -67,7 +67,52 @@ func jobChangesHands(t *testing.T, p *pair) {
 	})
 	p.bothSkip(hourly)
 	p.leave(run)
+	if !p.bothRecord() {
+		p.bothSkip(hourly)
+		return
+	}
+	// Releases up to 2c0bf31 take a cool-down that expires during their call for an unlock, so only
+	// the current code is asked around that moment.
+	p.currentSkipsUntilHourlyCoolDown()
 	p.bothSkip(hourly)
+	recordAloneStopsARun(t, p, brief.Period)
+}
+
+// currentSkipsUntilHourlyCoolDown calls the hourly job before, at and after the end of a shorter
+// cool-down, until one of these calls has replaced it.
+func (p *pair) currentSkipsUntilHourlyCoolDown() {
+	r := p.a
+	if r.label != string(current) {
+		r = p.b
+	}
+	poll(p.t, "the longer period has its cool-down", func() bool {
+		require.False(p.t, r.call(hourly).Entered, "%s ran the job again", r.label)
+		return r.call(inspect).RetryIn > hourly.Period/2
+	})
+}
+
+// recordAloneStopsARun has a call an hourly job once b's run with a shorter period has left the
+// name free. A release misjudges the end of the cool-down by as much as its call takes, so a run
+// proves nothing if that call took longer than the name had been free.
+func recordAloneStopsARun(t *testing.T, p *pair, shorter time.Duration) {
+	const freeFor = 200 * time.Millisecond
+	for round := range 5 {
+		job := p.job(round)
+		p.leave(p.b.enter(protocol.Request{Op: protocol.OncePer, Name: job.Name, Period: shorter}))
+		poll(t, "the cool-down has expired", func() bool {
+			return len(p.a.call(protocol.Request{Op: protocol.Inspect, Name: job.Name}).Holders) == 0
+		})
+		time.Sleep(freeFor)
+
+		called := time.Now()
+		if !p.a.call(job).Entered {
+			p.bothSkip(job)
+			return
+		}
+		inconclusive := p.a.label != string(current) && time.Since(called) > freeFor
+		require.True(t, inconclusive, "%s ran the job again", p.a.label)
+	}
+	t.Errorf("%s ran the job again in every round", p.a.label)
 }
 
 func TestNoJobRunsTwiceAcrossThePostgresMigration(t *testing.T) {

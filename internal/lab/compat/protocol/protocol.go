@@ -54,4 +54,6 @@ type Event struct {
 	Count          int      // from Increment: the new value, or 0 if the write was not confirmed
 	Stale          bool     // from Write: the fence refused the grant
 	Holders, Queue []string // from Inspect: the labels of replicas
+
+	RetryIn time.Duration // from Inspect: the time that the first holder or the cool-down has left
 }

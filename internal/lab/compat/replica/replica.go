@@ -100,7 +100,11 @@ func (r *replica) handle(ctx context.Context, c call) (result protocol.Event, er
 		})
 	case protocol.Inspect:
 		holders, queue, err := r.store.(guard.Inspector).Inspect(ctx, name.String())
-		return protocol.Event{Holders: labels(holders), Queue: labels(queue)}, err
+		result = protocol.Event{Holders: labels(holders), Queue: labels(queue)}
+		if len(holders) > 0 {
+			result.RetryIn = holders[0].RetryIn
+		}
+		return result, err
 	case protocol.Advance:
 		err = r.advance(ctx, name.String(), fence.Token(c.Floor))
 	case protocol.Migrate:
