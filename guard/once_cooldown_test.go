@@ -56,8 +56,14 @@ func TestOnlyAnUnlockAllowsARunNearTheEndOfACoolDown(t *testing.T) {
 		"the same period, and a request that arrives after the end": {
 			link: laggingStore{acquireLag: lag}, period: period, calledAt: coolDown - lag/2,
 		},
-		"the same period, and a call at the end": {
-			link: laggingStore{acquireLag: lag, loadLag: lag}, period: period, calledAt: coolDown + lag, wantRun: true,
+		"the same period, and a slow read after the end": {
+			link: laggingStore{loadLag: lag}, period: period, calledAt: coolDown, wantRun: true,
+		},
+		"the same period, and a call on time whose read takes a fifth of it": {
+			link: laggingStore{loadLag: period / 5}, period: period, calledAt: period, wantRun: true,
+		},
+		"a longer period, and a call on time whose read takes a fifth of it": {
+			link: laggingStore{loadLag: 4 * time.Second}, period: 20 * time.Second, calledAt: 20 * time.Second, wantRun: true,
 		},
 		"an unlock, and the same period": {
 			link: laggingStore{acquireLag: lag, loadLag: lag}, period: period, calledAt: coolDown - lag - lag/10, unlocked: true, wantRun: true,
@@ -98,5 +104,18 @@ func TestACallThatWaitsOutAnOutageSkipsTheRunOfAnotherReplica(t *testing.T) {
 		cutOff := newGuard(t, link).Name("job")
 		assert.False(t, ranNow(t, cutOff, period), "the call was made in the period of the first run")
 		assert.True(t, ranNow(t, cutOff, period), "the next period has begun")
+	})
+}
+
+// The time that a read spends in an outage says nothing about the time of the call.
+func TestACallThatIsRefusedBeforeAnOutageSkipsThatRun(t *testing.T) {
+	const period = 10 * time.Second
+	bubble(t, func(t *testing.T) {
+		link := &unlucky{Store: memstore.New(), nth: 2, mishap: mishap{broken: true, outage: 2 * period}}
+		require.True(t, ranNow(t, newGuard(t, link.Store).Name("job"), period))
+
+		called := time.Now()
+		assert.False(t, ranNow(t, newGuard(t, link).Name("job"), period))
+		assert.GreaterOrEqual(t, time.Since(called), 2*period, "the read has met the outage")
 	})
 }

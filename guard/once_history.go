@@ -1,7 +1,6 @@
 package guard
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"strconv"
@@ -18,6 +17,8 @@ type history struct {
 	denied    bool      // The store has not said that it lacks records, but has refused to show this one.
 	loaded    time.Time // by this process's clock
 	clock     time.Time // the same moment by the store's
+
+	lag time.Duration // The store may have read its clock this long before loaded.
 }
 
 // noHistory is the history of a job that runs without a record.
@@ -27,6 +28,9 @@ func noHistory() history {
 }
 
 func (h history) storeTime(t time.Time) time.Time { return h.clock.Add(t.Sub(h.loaded)).UTC() }
+
+// latestStoreTime is the upper bound that belongs to storeTime, which is a lower one.
+func (h history) latestStoreTime(t time.Time) time.Time { return h.storeTime(t).Add(h.lag) }
 
 // coolDownRounding is how early a cool-down may expire. The Guard, a Redlock and the server each
 // round it to milliseconds.
@@ -53,6 +57,7 @@ func twice(request func() error) error {
 
 func loadHistory(ctx context.Context, n Name) (history, error) {
 	var saved Saved
+	asked := time.Now()
 	err := twice(func() (err error) {
 		saved, err = load(ctx, n)
 		return err
@@ -68,8 +73,12 @@ func loadHistory(ctx context.Context, n Name) (history, error) {
 		return history{}, invalid("%s: %v", advice.Setting("OncePer", strconv.Quote(n.name)), advice.NameOfJob.WithName(n.name))
 	}
 	now := time.Now()
-	return history{
+	h := history{
 		Record: record, supported: err == nil, denied: err != nil && !errors.Is(err, ErrUnsupported),
-		loaded: now, clock: cmp.Or(saved.Time, now),
-	}, nil
+		loaded: now, clock: now,
+	}
+	if !saved.Time.IsZero() {
+		h.clock, h.lag = saved.Time, now.Sub(asked)
+	}
+	return h, nil
 }

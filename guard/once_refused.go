@@ -70,11 +70,12 @@ func (o *once) judgeRecorded(held State, run runs.Run, h history) (skip, outdate
 }
 
 // covers reports whether the caller came within its own cool-down after run, or saw it running and
-// now has its outcome as proof that it was alive.
+// now has its outcome as proof that it was alive. A slow read must not move a call that was on time
+// back into the cool-down, so that part uses the latest time at which the call can have been made.
 func (o *once) covers(run runs.Run, h history) bool {
-	called := h.storeTime(o.called)
+	inCoolDown := run.Begun() && h.latestStoreTime(o.called).Before(run.Began.Add(o.coolDown))
 	sawRunning := o.watched.token == run.Token && !o.watched.alive.IsZero()
-	return run.Begun() && called.Before(run.Began.Add(o.coolDown)) || sawRunning && called.Before(run.Ended)
+	return inCoolDown || sawRunning && h.storeTime(o.called).Before(run.Ended)
 }
 
 // judgeUnrecorded infers a run from the length of a lease. It applies only to what older releases
