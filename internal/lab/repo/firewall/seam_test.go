@@ -29,7 +29,7 @@ var (
 	// a mutex or gives access to one.
 	seam = strings.Fields(`
 		call acquire run runUnder callOf work
-		began ctx guard name plan term token
+		ctx guard name plan term token
 		core store hasSaved
 		finishBlindly outlastedWork lostError currentLease undo setCoolDown cancelCoolDown
 		valueRead noteValue beginWrite endWrite noteInner noteEnd tell
