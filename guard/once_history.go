@@ -29,7 +29,8 @@ func noHistory() history {
 
 func (h history) storeTime(t time.Time) time.Time { return h.clock.Add(t.Sub(h.loaded)).UTC() }
 
-// latestStoreTime is the upper bound that belongs to storeTime, which is a lower one.
+// latestStoreTime returns the latest time that the store's clock can have shown at the local time t.
+// storeTime returns the earliest.
 func (h history) latestStoreTime(t time.Time) time.Time { return h.storeTime(t).Add(h.lag) }
 
 // coolDownRounding is how early a cool-down may expire. The Guard, a Redlock and the server each

@@ -91,9 +91,9 @@ func (p *pair) currentSkipsUntilHourlyCoolDown() {
 	})
 }
 
-// recordAloneStopsARun has a call an hourly job once b's run with a shorter period has left the
-// name free. A release misjudges the end of the cool-down by as much as its call takes, so a run
-// proves nothing if that call took longer than the name had been free.
+// recordAloneStopsARun checks that replica a skips an hourly job whose name is free, because replica b
+// has run it with a shorter period. A released replica misjudges the end of the cool-down by as much
+// as its call takes, so its run proves nothing if that call took longer than the name had been free.
 func recordAloneStopsARun(t *testing.T, p *pair, shorter time.Duration) {
 	const freeFor = 200 * time.Millisecond
 	for round := range 5 {
