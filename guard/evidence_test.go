@@ -123,6 +123,20 @@ func TestOneSlowAnswerHidesNoOutage(t *testing.T) {
 	})
 }
 
+// The first request has to connect, but the Guard cannot tell that from a slow link until the second is answered.
+func TestASlowFirstAnswerCountsAsARoundTripUntilTheNext(t *testing.T) {
+	for laterCalls, want := range []guard.Verdict{guard.Failed, guard.Interrupted} {
+		insideWork(t, 150*time.Millisecond, func(ctx context.Context, t *testing.T, g *guard.Guard, store *faults) {
+			store.acquire = store.Store.Acquire
+			for range laterCalls {
+				require.NoError(t, guard.Do(ctx, g.Name("a"), nothing))
+			}
+			store.mode.Store(frozen)
+			assert.Equal(t, want, guard.Classify(ctx, doWithin(ctx, 300*time.Millisecond, g.Name("a"))))
+		})
+	}
+}
+
 // slowReads is a store that answers no read before the caller's deadline.
 type slowReads struct{ *memstore.Store }
 

@@ -114,51 +114,6 @@ func TestTheWaitLimitIsNotTheCallersDeadline(t *testing.T) {
 	assert.NotErrorIs(t, err, guard.ErrUnavailable)
 }
 
-// A store that cannot be asked is not "held by another", whatever the way
-// in which it fails and whoever sets the limit.
-func TestABackendThatIsDownIsUnavailableNeverHeld(t *testing.T) {
-	t.Parallel()
-	for how, fail := range map[string]func(*redistest.Proxy) (undo func()){
-		"refused":    func(p *redistest.Proxy) func() { p.Refuse(); p.Reset(); return p.Pass },
-		"black hole": func(p *redistest.Proxy) func() { p.Stall(); return p.Pass },
-		"loading": func(p *redistest.Proxy) func() {
-			return p.Answer(redistest.Match{Command: "EVALSHA", Times: -1}, "-LOADING Redis is loading the dataset in memory").End
-		},
-	} {
-		for _, warm := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s warm=%v", how, warm), func(t *testing.T) {
-				t.Parallel()
-				s := redistest.Shared(t)
-				load(t, s.Client(t))
-				p := redistest.NewProxy(t, s.Addr())
-				g := newGuard(t, p.Client(t))
-				name := g.Name(redistest.Unique(t))
-				if warm {
-					require.NoError(t, guard.Do(t.Context(), name, nothing))
-				}
-				t.Cleanup(fail(p))
-				down := func(err error) {
-					t.Helper()
-					assert.ErrorIs(t, err, guard.ErrUnavailable)
-					assert.NotErrorIs(t, err, guard.ErrHeld)
-				}
-				ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-				defer cancel()
-				err := guard.Do(ctx, name, unreached(t))
-				down(err)
-				assert.ErrorIs(t, err, context.DeadlineExceeded)
-				err = guard.Do(t.Context(), name.Wait(300*time.Millisecond), unreached(t))
-				down(err)
-				assert.NotErrorIs(t, err, context.DeadlineExceeded)
-				ran, err := guard.Try(t.Context(), name, unreached(t))
-				assert.False(t, ran)
-				down(err)
-				assert.NotErrorIs(t, err, context.DeadlineExceeded)
-			})
-		}
-	}
-}
-
 // Another program may keep every connection of the client busy. That is no
 // reason to ignore the caller's cancel.
 func TestACancelIsPromptWhenThePoolIsExhausted(t *testing.T) {

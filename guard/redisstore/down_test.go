@@ -1,0 +1,104 @@
+package redisstore_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+)
+
+// announcing is a store that signals each request for a lease, unless a signal is already pending.
+type announcing struct {
+	guard.Store
+	asked chan struct{}
+}
+
+func (s announcing) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
+	select {
+	case s.asked <- struct{}{}:
+	default:
+	}
+	return s.Store.Acquire(ctx, r)
+}
+
+// deadlineAfterRequest returns a context whose deadline passes d after the store's next request. A
+// deadline that is set beforehand would also count the time that a busy machine takes to send it.
+func (s announcing) deadlineAfterRequest(t *testing.T, d time.Duration) context.Context {
+	select {
+	case <-s.asked:
+	default:
+	}
+	ctx := make(manualDeadline)
+	go func() {
+		select {
+		case <-s.asked:
+			time.AfterFunc(d, func() { close(ctx) })
+		case <-t.Context().Done():
+		}
+	}()
+	return ctx
+}
+
+// A store that cannot be asked is not "held by another", whatever the way
+// in which it fails and whoever sets the limit.
+func TestABackendThatIsDownIsUnavailableNeverHeld(t *testing.T) {
+	t.Parallel()
+	for how, fail := range map[string]func(*redistest.Proxy) (undo func()){
+		"refused":    func(p *redistest.Proxy) func() { p.Refuse(); p.Reset(); return p.Pass },
+		"black hole": func(p *redistest.Proxy) func() { p.Stall(); return p.Pass },
+		"loading": func(p *redistest.Proxy) func() {
+			return p.Answer(redistest.Match{Command: "EVALSHA", Times: -1}, "-LOADING Redis is loading the dataset in memory").End
+		},
+	} {
+		for when, firstCall := range map[string]struct {
+			made  bool
+			delay time.Duration
+		}{
+			"from the start":    {},
+			"after a call":      {made: true},
+			"after a slow call": {made: true, delay: 60 * time.Millisecond},
+		} {
+			t.Run(how+" "+when, func(t *testing.T) {
+				t.Parallel()
+				s := redistest.Shared(t)
+				load(t, s.Client(t))
+				p := redistest.NewProxy(t, s.Addr())
+				store := announcing{newStore(t, p.Client(t)), make(chan struct{}, 1)}
+				name := newGuardOn(t, store).Name(redistest.Unique(t))
+				began := time.Now()
+				if firstCall.made {
+					p.Delay(0, firstCall.delay)
+					require.NoError(t, guard.Do(t.Context(), name, nothing))
+					p.Pass()
+				}
+				// This much silence proves an outage. The first call is the only round trip that the Guard knows.
+				proof := max(250*time.Millisecond, 3*time.Since(began))
+				t.Cleanup(fail(p))
+
+				err := guard.Do(store.deadlineAfterRequest(t, proof), name, unreached(t))
+				assertDown(t, err)
+				assert.ErrorIs(t, err, context.DeadlineExceeded)
+
+				err = guard.Do(t.Context(), name.Wait(300*time.Millisecond), unreached(t))
+				assertDown(t, err)
+				assert.NotErrorIs(t, err, context.DeadlineExceeded)
+
+				ran, err := guard.Try(t.Context(), name, unreached(t))
+				assert.False(t, ran)
+				assertDown(t, err)
+				assert.NotErrorIs(t, err, context.DeadlineExceeded)
+			})
+		}
+	}
+}
+
+func assertDown(t *testing.T, err error) {
+	t.Helper()
+	assert.ErrorIs(t, err, guard.ErrUnavailable)
+	assert.NotErrorIs(t, err, guard.ErrHeld)
+}
