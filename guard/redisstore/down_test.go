@@ -12,31 +12,43 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
-// announcing is a store that signals each request for a lease, unless a signal is already pending.
+// announcing is a store that signals when it is asked for a lease, and when it has answered.
 type announcing struct {
 	guard.Store
-	asked chan struct{}
+	asked, answered event
+}
+
+func announce(store guard.Store) announcing {
+	return announcing{store, make(event, 1), make(event, 1)}
 }
 
 func (s announcing) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
-	select {
-	case s.asked <- struct{}{}:
-	default:
-	}
+	s.asked.send()
+	defer s.answered.send()
 	return s.Store.Acquire(ctx, r)
 }
 
-// deadlineAfterRequest returns a context whose deadline passes d after the store's next request. A
-// deadline that is set beforehand would also count the time that a busy machine takes to send it.
-func (s announcing) deadlineAfterRequest(t *testing.T, d time.Duration) context.Context {
+// event has room for one notification, and drops the others.
+type event chan struct{}
+
+func (e event) send() {
 	select {
-	case <-s.asked:
+	case e <- struct{}{}:
+	default:
+	}
+}
+
+// deadlineAfter returns a context whose deadline passes d after the next notification. A deadline that is set
+// beforehand would also count the time that a busy machine takes to get there.
+func deadlineAfter(t *testing.T, next event, d time.Duration) context.Context {
+	select {
+	case <-next: // This one is from an earlier call.
 	default:
 	}
 	ctx := make(manualDeadline)
 	go func() {
 		select {
-		case <-s.asked:
+		case <-next:
 			time.AfterFunc(d, func() { close(ctx) })
 		case <-t.Context().Done():
 		}
@@ -68,7 +80,7 @@ func TestABackendThatIsDownIsUnavailableNeverHeld(t *testing.T) {
 				s := redistest.Shared(t)
 				load(t, s.Client(t))
 				p := redistest.NewProxy(t, s.Addr())
-				store := announcing{newStore(t, p.Client(t)), make(chan struct{}, 1)}
+				store := announce(newStore(t, p.Client(t)))
 				name := newGuardOn(t, store).Name(redistest.Unique(t))
 				began := time.Now()
 				if firstCall.made {
@@ -80,7 +92,7 @@ func TestABackendThatIsDownIsUnavailableNeverHeld(t *testing.T) {
 				proof := max(250*time.Millisecond, 3*time.Since(began))
 				t.Cleanup(fail(p))
 
-				err := guard.Do(store.deadlineAfterRequest(t, proof), name, unreached(t))
+				err := guard.Do(deadlineAfter(t, store.asked, proof), name, unreached(t))
 				assertDown(t, err)
 				assert.ErrorIs(t, err, context.DeadlineExceeded)
 

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,6 +36,24 @@ func memory(t *testing.T, rdb *redis.Client) (bytes int64) {
 	return bytes
 }
 
+// countKeys returns how many keys of each kind the server has at one moment.
+func countKeys(t *testing.T, rdb *redis.Client) (marks, tombstones, others int) {
+	t.Helper()
+	keys, err := rdb.Keys(t.Context(), "*").Result()
+	require.NoError(t, err)
+	for _, key := range keys {
+		switch {
+		case strings.HasSuffix(key, "}:fence"):
+			marks++
+		case strings.Contains(key, "}:x:"):
+			tombstones++
+		default:
+			others++
+		}
+	}
+	return marks, tombstones, others
+}
+
 // Many names once each leave nothing in the process, and in Redis only marks
 // that live for a minute: a thousand new names a second take 15 MB at most.
 func TestManyNamesLeaveNothingButTheirMarks(t *testing.T) {
@@ -47,13 +66,18 @@ func TestManyNamesLeaveNothingButTheirMarks(t *testing.T) {
 		held[i], err = guard.Acquire(t.Context(), g.Name("held", fmt.Sprint(i)))
 		require.NoError(t, err)
 	}
+	var slowCalls atomic.Int64 // A request of these may have been repeated, which leaves a tombstone.
 	round := func(from, n int) {
 		var work sync.WaitGroup
 		for w := range 64 {
 			work.Go(func() {
 				for i := from + w; i < from+n; i += 64 {
+					began := time.Now()
 					if !assert.NoError(t, guard.Do(t.Context(), g.Name("once", fmt.Sprint(i)), nothing)) {
 						return
+					}
+					if time.Since(began) >= 25*time.Millisecond {
+						slowCalls.Add(1)
 					}
 				}
 			})
@@ -66,8 +90,10 @@ func TestManyNamesLeaveNothingButTheirMarks(t *testing.T) {
 	after := heap()
 	assert.Less(t, int64(after)-int64(before), int64(5<<20), "bytes of heap")
 	assert.Less(t, (memory(t, rdb)-stored)/20_000*60_000, int64(15<<20), "bytes in Redis for the names of a minute")
-	// A mark each; a request that was slow to be answered leaves a tombstone.
-	assert.InDelta(t, 22_000+2*len(held), rdb.DBSize(t.Context()).Val(), 200)
+	marks, tombstones, others := countKeys(t, rdb)
+	assert.Equal(t, 22_000+len(held), marks)
+	assert.LessOrEqual(t, int64(tombstones), slowCalls.Load())
+	assert.Equal(t, len(held), others, "the only other keys are the leases")
 	for i := range 1000 {
 		key := fenceKey(fmt.Sprintf("once/%d", i*20))
 		left := pttl(t, rdb, key)

@@ -77,7 +77,8 @@ func TestNoRenewalOutlivesItsRelease(t *testing.T) {
 	random := seeded.New()
 	s := redistest.Start(t)
 	rdb := s.Client(t, redistest.Unhurried)
-	g := newGuard(t, rdb, guard.TTL(600*time.Millisecond))
+	const ttl = 3 * time.Second
+	g := newGuard(t, rdb, guard.TTL(ttl))
 	var work sync.WaitGroup
 	for i := range 20 {
 		name := g.Name(fmt.Sprint("n", i))
@@ -89,7 +90,7 @@ func TestNoRenewalOutlivesItsRelease(t *testing.T) {
 				}
 				hold := time.Duration(random.IntN(3000)) * time.Microsecond
 				if j == 24 {
-					hold = time.Duration(180+random.IntN(50)) * time.Millisecond // a renewal is about to go
+					hold = time.Duration(900+random.IntN(250)) * time.Millisecond // A renewal is due after a third of the TTL.
 				}
 				err := guard.Do(ctx, name, func(context.Context) error { time.Sleep(hold); return nil })
 				cancel()
@@ -106,7 +107,7 @@ func TestNoRenewalOutlivesItsRelease(t *testing.T) {
 	require.NoError(t, g.Close(ctx))
 	s.ResetStats()
 	nothingLeft(t, s, "n")
-	time.Sleep(300 * time.Millisecond)
+	time.Sleep(ttl / 2)
 	assert.Zero(t, s.CommandStats()["evalsha"])
 	nothingLeft(t, s, "n")
 }

@@ -185,12 +185,13 @@ func TestManyStoresOnOneClientAddOneHook(t *testing.T) {
 // One release once cleared all dead waiters, in which time the server served nobody.
 func TestManyDeadWaitersDoNotBlockTheServer(t *testing.T) {
 	t.Parallel()
-	rdb := redistest.Start(t).Client(t)
+	s := redistest.Start(t)
+	rdb := s.Client(t)
 	g := newGuard(t, rdb)
 	held, err := guard.Acquire(t.Context(), g.Name("x"))
 	require.NoError(t, err)
 	const dead = 20_000
-	p := rdb.Pipeline()
+	p := s.Client(t, redistest.Unhurried).Pipeline() // One write limit covers all of these commands.
 	for i := range dead {
 		owner := fmt.Sprintf("%022d", i)
 		p.ZAdd(t.Context(), leaseKey("x")+":q", redis.Z{Score: float64(i), Member: owner})
