@@ -26,8 +26,9 @@ func blocked(t *testing.T, opts ...guard.Option) (*redistest.Proxy, guard.Name) 
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, held.Release()) })
 	p := redistest.NewProxy(t, s.Addr())
-	g := newGuard(t, p.Client(t), opts...)
-	return p, g.Name(name)
+	rdb := p.Client(t)
+	require.NoError(t, rdb.Ping(t.Context()).Err()) // On a busy machine, connecting would use up a caller's limit.
+	return p, newGuard(t, rdb, opts...).Name(name)
 }
 
 func unreached(t *testing.T) func(context.Context) error {

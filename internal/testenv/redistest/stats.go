@@ -150,17 +150,20 @@ func (s *Server) Keys(prefix string) map[string]time.Duration {
 	ctx, cancel := context.WithTimeout(context.Background(), adminLimit)
 	defer cancel()
 	c := redis.NewClient(s.Options())
-	found := make(map[string]time.Duration)
+	pipe, ttls := c.Pipeline(), make(map[string]*redis.DurationCmd)
 	scan := c.Scan(ctx, 0, "*", 1000).Iterator()
 	for scan.Next(ctx) {
 		if key := scan.Val(); strings.HasPrefix(key, prefix) {
-			ttl, err := c.PTTL(ctx, key).Result()
-			s.check(err)
-			if ttl != -2 { // expired since SCAN saw it
-				found[key] = ttl
-			}
+			ttls[key] = pipe.PTTL(ctx, key)
 		}
 	}
-	s.check(errors.Join(scan.Err(), c.Close()))
+	_, err := pipe.Exec(ctx)
+	s.check(errors.Join(scan.Err(), err, c.Close()))
+	found := make(map[string]time.Duration)
+	for key, ttl := range ttls {
+		if ttl.Val() != -2 { // Otherwise it has expired since SCAN saw it.
+			found[key] = ttl.Val()
+		}
+	}
 	return found
 }
