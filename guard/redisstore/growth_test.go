@@ -54,6 +54,27 @@ func countKeys(t *testing.T, rdb *redis.Client) (marks, tombstones, others int) 
 	return marks, tombstones, others
 }
 
+// Callers never give up a request on a client without deadlines, so here a busy machine excuses no tombstone.
+func TestRequestsThatAreNotRepeatedLeaveNoTombstone(t *testing.T) {
+	t.Parallel()
+	const callers, names = 64, 30
+	rdb := redistest.Start(t).Client(t, func(o *redis.Options) { o.ReadTimeout, o.WriteTimeout = -2, -2 })
+	g := newGuard(t, rdb, guard.ReleaseWithin(time.Minute))
+	var work sync.WaitGroup
+	for caller := range callers {
+		work.Go(func() {
+			for i := range names {
+				assert.NoError(t, guard.Do(t.Context(), g.Name(fmt.Sprint(caller), fmt.Sprint(i)), nothing))
+			}
+		})
+	}
+	work.Wait()
+	marks, tombstones, others := countKeys(t, rdb)
+	assert.Equal(t, callers*names, marks)
+	assert.Zero(t, tombstones)
+	assert.Zero(t, others)
+}
+
 // Many names once each leave nothing in the process, and in Redis only marks
 // that live for a minute: a thousand new names a second take 15 MB at most.
 func TestManyNamesLeaveNothingButTheirMarks(t *testing.T) {
@@ -66,7 +87,7 @@ func TestManyNamesLeaveNothingButTheirMarks(t *testing.T) {
 		held[i], err = guard.Acquire(t.Context(), g.Name("held", fmt.Sprint(i)))
 		require.NoError(t, err)
 	}
-	var slowCalls atomic.Int64 // A request of these may have been repeated, which leaves a tombstone.
+	var slowCalls atomic.Int64 // The store may repeat a request after 25 ms, which leaves a tombstone.
 	round := func(from, n int) {
 		var work sync.WaitGroup
 		for w := range 64 {
@@ -93,6 +114,9 @@ func TestManyNamesLeaveNothingButTheirMarks(t *testing.T) {
 	marks, tombstones, others := countKeys(t, rdb)
 	assert.Equal(t, 22_000+len(held), marks)
 	assert.LessOrEqual(t, int64(tombstones), slowCalls.Load())
+	if !testing.Short() { // A busy machine can miss this bound without any fault.
+		assert.LessOrEqual(t, tombstones, 200)
+	}
 	assert.Equal(t, len(held), others, "the only other keys are the leases")
 	for i := range 1000 {
 		key := fenceKey(fmt.Sprintf("once/%d", i*20))
