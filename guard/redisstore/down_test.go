@@ -28,7 +28,7 @@ func (s announcing) Acquire(ctx context.Context, r guard.Request) (guard.Lease, 
 	return s.Store.Acquire(ctx, r)
 }
 
-// event has room for one notification, and drops the others.
+// event is a channel that keeps one pending notification, and drops any further ones.
 type event chan struct{}
 
 func (e event) send() {

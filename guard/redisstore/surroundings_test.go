@@ -191,7 +191,7 @@ func TestManyDeadWaitersDoNotBlockTheServer(t *testing.T) {
 	held, err := guard.Acquire(t.Context(), g.Name("x"))
 	require.NoError(t, err)
 	const dead = 20_000
-	p := s.Client(t, redistest.Unhurried).Pipeline() // One write limit covers all of these commands.
+	p := s.Client(t, redistest.Unhurried).Pipeline() // A busy machine can take longer than the usual write timeout to send it.
 	for i := range dead {
 		owner := fmt.Sprintf("%022d", i)
 		p.ZAdd(t.Context(), leaseKey("x")+":q", redis.Z{Score: float64(i), Member: owner})

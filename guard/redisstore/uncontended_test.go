@@ -20,7 +20,7 @@ func TestAnUncontendedCallIsTwoRoundTrips(t *testing.T) {
 	s := redistest.Start(t)
 	load(t, s.Client(t))
 	p := redistest.NewProxy(t, s.Addr())
-	// By default a release is repeated after half a second, which a busy machine may take.
+	// By default a release is repeated if it has no answer after half a second, as can happen on a busy machine.
 	g := newGuard(t, p.Client(t, redistest.Unhurried), guard.ReleaseWithin(time.Minute))
 	require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
 	sent, run := map[string]int64{"evalsha": 200}, map[string]int64{"evalsha": 200, "get": 100, "time": 100, "set": 200, "del": 100}
