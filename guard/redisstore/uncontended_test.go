@@ -3,6 +3,7 @@ package redisstore_test
 import (
 	"context"
 	"math"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -29,8 +30,8 @@ func TestAnUncontendedCallIsTwoRoundTrips(t *testing.T) {
 	}
 	p.ResetCommands()
 	s.ResetStats()
-	for range 100 {
-		require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
+	for i := range 100 { // A second grant of one name within 64 µs would need two more writes for its token.
+		require.NoError(t, guard.Do(t.Context(), g.Name("x", strconv.Itoa(i)), nothing))
 	}
 	assert.Equal(t, sent, p.Commands())
 	assert.Equal(t, run, s.CommandStats())
