@@ -1,7 +1,6 @@
 package redisstore
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -12,20 +11,11 @@ import (
 	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
 )
 
-// await returns the result of f, or an error when ctx ends or 10 s have passed. go-redis does not
-// give up a read when its context ends.
+// await returns the result of f, or an error when ctx ends or 10 s have passed.
 func await[T any](ctx context.Context, f func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, storekit.CallLimit, lane.ErrUnanswered)
 	defer cancel()
-	var value, zero T
-	err := storekit.Await(ctx, func() (err error) {
-		value, err = f(ctx)
-		return err
-	})
-	if err != nil {
-		return zero, cmp.Or(context.Cause(ctx), err)
-	}
-	return value, nil
+	return lane.Await(ctx, f)
 }
 
 // serverInfo returns the section "server" of INFO from the node that has a name.
@@ -37,7 +27,14 @@ func (e *engine) serverInfo(ctx context.Context, name string) (string, error) {
 				return "", err
 			}
 		}
-		return node.Info(ctx, "server").Result()
+		return e.info(ctx, node, "server")
+	})
+}
+
+// info returns the given sections of INFO from one server, or the default ones.
+func (e *engine) info(ctx context.Context, server redis.UniversalClient, sections ...string) (string, error) {
+	return lane.Read(ctx, e.lanes, server, func(ctx context.Context) (string, error) {
+		return server.Info(ctx, sections...).Result()
 	})
 }
 

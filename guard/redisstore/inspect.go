@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
 )
 
 // Inspect implements [guard.Inspector]. It returns at most 1000 holders, and of the line those
@@ -254,10 +255,11 @@ func (e *engine) scan(ctx context.Context, server redis.UniversalClient, step sc
 		keys []string
 		next uint64
 	}
-	p, err := await(ctx, func(ctx context.Context) (p page, err error) {
+	nextPage := func(ctx context.Context) (p page, err error) {
 		p.keys, p.next, err = step(ctx, server, match, cursor)
 		return p, err
-	})
+	}
+	p, err := await(ctx, func(ctx context.Context) (page, error) { return lane.Read(ctx, e.lanes, server, nextPage) })
 	if err != nil {
 		return nil, 0, e.explainScan(ctx, err)
 	}

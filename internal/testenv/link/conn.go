@@ -18,6 +18,7 @@ type Conn struct {
 	ends [2]socket // by direction: where it leads to
 	out  [2]*queue
 	mute atomic.Bool // a reply was lost: like on TCP, nothing after it can arrive
+	lost atomic.Bool // It is set by Link.Forget.
 	dead chan struct{}
 	once sync.Once
 }
@@ -55,7 +56,7 @@ func (c *Conn) run() {
 		writers.Go(func() { c.deliver(d) })
 	}
 	readers.Wait()
-	if c.mute.Load() {
+	if c.mute.Load() || c.lost.Load() {
 		c.abort() // no end of stream will reach the client's writer
 	}
 	writers.Wait()
@@ -107,7 +108,7 @@ func (c counter) Read(b []byte) (int, error) {
 }
 
 func (c *Conn) push(d Direction, p packet) {
-	if d == ToClient && c.mute.Load() {
+	if c.lost.Load() || d == ToClient && c.mute.Load() {
 		return
 	}
 	p.at = time.Now()

@@ -100,6 +100,16 @@ func (l *Link) Reset() {
 	}
 }
 
+// Forget silently drops all that is sent on the present connections from now on, as a NAT gateway
+// does that has lost its table. They stay open at both ends, and new connections work.
+func (l *Link) Forget() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for c := range l.conns {
+		c.lost.Store(true)
+	}
+}
+
 // Retarget leads new connections to another server, as a failover would;
 // present ones stay. [Link.Reset] ends those.
 func (l *Link) Retarget(target string) {

@@ -1,0 +1,55 @@
+package lane
+
+import (
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// clientLimits are the settings of a lane that follow from the options of its client.
+type clientLimits struct {
+	distantWidth int           // This replaces minWidth while the link prefers small batches.
+	silentWidth  int           // Below this width a batch may go because the others are silent.
+	minSilence   time.Duration // Less silence starts no check. It is 0 if the client cannot be checked.
+}
+
+func limitsOf(rdb redis.UniversalClient) clientLimits {
+	switch c := rdb.(type) {
+	case *redis.Client:
+		o := c.Options()
+		return newLimits(o.PoolSize, o.MaxActiveConns, o.ReadTimeout, o.WriteTimeout)
+	case *redis.ClusterClient:
+		o := c.Options()
+		return newLimits(o.PoolSize, o.MaxActiveConns, o.ReadTimeout, o.WriteTimeout)
+	}
+	return clientLimits{distantWidth: minWidth, silentWidth: maxWidth} // A wrapper hides the options and the pool.
+}
+
+// newLimits takes the options as go-redis has normalized them: 0 means no limit, and a negative
+// time-out means that the client never sets a deadline.
+func newLimits(poolSize, maxActive int, readTimeout, writeTimeout time.Duration) clientLimits {
+	if maxActive > 0 {
+		poolSize = min(poolSize, maxActive)
+	}
+	limits := clientLimits{
+		distantWidth: min(max(poolSize*2/3, minWidth), maxDistant), // A third of the pool is left to the application.
+		silentWidth:  maxWidth,
+	}
+	if readTimeout < 0 || writeTimeout < 0 { // The deadline of a check would stay on the connection.
+		return limits
+	}
+	// A read on a dead connection keeps its slot until it times out, and the check needs a slot too.
+	limits.silentWidth = min(poolSize-1, maxWidth)
+	limits.minSilence = usualSilence
+	if readTimeout > 0 { // The check has to end before the client gives the request up.
+		limits.minSilence = min(max(readTimeout/4, quickWithin), usualSilence)
+	}
+	return limits
+}
+
+// silence is how long an answer may take without suspicion, on a link with that round trip.
+func (c clientLimits) silence(trip time.Duration) time.Duration {
+	return min(c.minSilence+2*trip, maxSilence)
+}
+
+func (c clientLimits) canCheck() bool { return c.minSilence > 0 }
