@@ -32,6 +32,7 @@ const (
 // Shapes that bars are about.
 const (
 	g1       = "1 goroutine"
+	g8       = "8 goroutines"
 	g64      = "64 goroutines"
 	g256     = "256 goroutines"
 	g64one   = "64 goroutines, one name"
@@ -50,6 +51,7 @@ const (
 	fresh    = "ever new names"
 	inTurn   = "two processes in turn"
 	takeOver = "a name that another process used 1 ms ago"
+	arrivals = "2000 arrivals a second"
 	far      = ", round trip 2ms"
 )
 
@@ -101,7 +103,7 @@ func (b bar) than(over series) bar {
 
 // otherBars are the goals that the comparison with other libraries does not show.
 func otherBars() []bar {
-	return slices.Concat(w1Bars(), w3Bars(), w4Bars(), w5Bars(), w6Bars(), w7Bars(), w8Bars(), w9Bars(), w10Bars())
+	return slices.Concat(w1Bars(), w3Bars(), w4Bars(), w5Bars(), w6Bars(), w7Bars(), w8Bars(), w9Bars(), w10Bars(), w12Bars())
 }
 
 // w1Bars count round trips, which are a property of the protocol and do not depend on the machine.
@@ -236,6 +238,26 @@ func w10Bars() []bar {
 	}
 	// The count of one process includes its logins and the creation of the row.
 	return []bar{rate(g1, 0.6), rate(g64one, 20), statements("1 process of 1 goroutine", 3.1), statements("16 processes of 1 goroutine", 40)}
+}
+
+// acrossALink is a goal for a figure of W12, as a ratio to that of the best peer.
+func acrossALink(name, shape, metric string, ratio float64) bar {
+	s := series{"w12", shape + far, "holdfast", metric}
+	goal := atMost
+	if s.isRate() {
+		goal = atLeast
+	}
+	return goal(name+", "+metric+", × "+bestPeer, s, ratio).than(by(s, bestPeer))
+}
+
+// w12Bars are what holdfast must keep across a link. peerBars has the higher goals for the same loads.
+func w12Bars() []bar {
+	return []bar{
+		acrossALink("W12 minimum: one caller", g1, "p50 ms", 1.05),
+		acrossALink("W12 minimum: 2,000 arrivals a second", arrivals, "p50 ms", 1.12),
+		acrossALink("W12 minimum: 8 callers", g8, "pairs/s", 0.95),
+		acrossALink("W12 minimum: 64 callers", g64, "pairs/s", 0.97),
+	}
 }
 
 // ofThisRun returns those of the bars whose workload was run.

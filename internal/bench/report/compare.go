@@ -25,6 +25,7 @@ var compared = []table{
 	{workload: "w5", columns: []string{"client CPU %", "server CPU %", "heap B/lease", "acquired in s"}},
 	{workload: "w9", columns: []string{"µs/lock", "commands/lock"}},
 	{workload: "w11", columns: []string{"acquisitions/s", "statements/acq"}},
+	{workload: "w12", columns: []string{"p50 ms", "p99 ms", "pairs/s"}},
 }
 
 // losses are the numbers of W5 that Compare shows for the worst repetition.

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/bench/stats"
 )
 
-// bestPeer stands for the other lock library with the highest rate in a shape.
+// bestPeer stands for the other lock library with the highest rate, or the shortest time, in a shape.
 const bestPeer = "the best peer"
 
 // peerBars are the goals for default options that the page shows first. They are the only
@@ -31,6 +31,10 @@ func peerBars() []bar {
 		rate("256 names", "w2", g256, "holdfast", bestPeer, 1.2),
 		rate("64 names over a 2 ms link", "w9", g64+far, "holdfast", "autopipeline", 0.9),
 		rate("1,000 names over a 2 ms link", "w9", "1000 goroutines"+far, "holdfast", "autopipeline", 0.9),
+		acrossALink("One caller over a 2 ms link", g1, "p50 ms", 1),
+		acrossALink("2,000 arrivals a second over a 2 ms link", arrivals, "p50 ms", 1),
+		acrossALink("8 callers over a 2 ms link", g8, "pairs/s", 1),
+		acrossALink("64 callers over a 2 ms link", g64, "pairs/s", 1.2),
 		atMost("4 processes, 1 ms of work, hand-over p50 µs, × rueidislock", handOver, 1).than(by(handOver, "rueidislock")),
 		atLeast("4 processes, 1 ms of work, Jain", series{"w4", handOver.shape, "holdfast", "Jain"}, 0.99),
 		atMost("Heap and stack bytes per held lease", series{"w5", leases, "holdfast", "heap+stack B/lease"}, 1200),
@@ -47,8 +51,12 @@ func (p *Page) resolve(s series) series {
 	}
 	best := math.Inf(-1)
 	for _, c := range p.contestants(s.workload, s.shape) {
-		if v := p.median(by(s, c)); class(c) == "peer" && v > best {
-			best, s.contestant = v, c
+		score := p.median(by(s, c))
+		if !s.isRate() {
+			score = -score
+		}
+		if class(c) == "peer" && score > best {
+			best, s.contestant = score, c
 		}
 	}
 	return s

@@ -26,6 +26,9 @@ type Page struct {
 // repetitions.
 type series struct{ workload, shape, contestant, metric string }
 
+// isRate reports whether more is better.
+func (s series) isRate() bool { return strings.HasSuffix(s.metric, "/s") }
+
 func (p *Page) values(s series) map[int]float64 {
 	values := map[int]float64{}
 	for _, r := range p.Results {

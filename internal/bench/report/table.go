@@ -44,6 +44,7 @@ var tables = []table{
 	{"w11", "W11: one lock in MySQL, many processes", "mysql-row", []string{
 		"crossings/s", "acquisitions/s", "statements/acq", "hand-over p50 µs", "wait p99 ms", "Jain of processes", "two holders", "errors",
 	}},
+	{"w12", "W12: a service across a link", "floor", []string{"p50 ms", "p99 ms", "max ms", "pairs/s", "commands/pair", "client CPU µs", "two holders"}},
 }
 
 func (p *Page) table(t table) string {

@@ -18,7 +18,8 @@ const legend = `
 - **×** marks a ratio to the contestant named after it. Figures are medians over the repetitions, and a ratio is the median of the ratios
   within one repetition, so it can differ from the quotient of two columns. Ratios can be compared between runs; absolute figures cannot.
 - A **pair** is one acquire and its release, so **pairs/s** is throughput. A **name** identifies a lock: "64 names" are 64 different locks.
-- A **peer** is what holdfast is compared with. **The best peer** is the other library with the highest median rate under that load.
+- A **peer** is what holdfast is compared with. **The best peer** is the other library with the highest median rate under that load,
+  or with the shortest time where times are compared.
 - **floor** is a minimal lock made of bare go-redis commands, without fencing tokens. **autopipeline** sends the same commands through
   go-redis's automatic pipelining. **ceiling** sends holdfast's own scripts in hand-made pipelines, without waiting or checks.
 - **holdfast** runs with default options. A suffix names an option or another store, as in holdfast-keep and holdfast-etcd;
@@ -26,7 +27,7 @@ const legend = `
 - **Hand-over** is the time from just before a release until the next holder has the lock. **Crossings** are hand-overs between processes.
 - **Jain** is Jain's fairness index: 1 means that all contenders got the lock equally often, and 1/n that one of n got it every time.
 - **p50** and **p99** are the median and the 99th percentile. In W4, **4×8** means four processes of eight goroutines each.
-- **W1** to **W11** are the [workloads](` + readme + `#workloads). Each one that was run has a section below.
+- **W1** to **W12** are the [workloads](` + readme + `#workloads). Each one that was run has a section below.
 - A goal is **met** or **missed**. It is **not measured** if the run has no figure for it, and **not judged** if the figure comes from
   another Redis version than the one that the goals are set for.
 

@@ -93,6 +93,16 @@ func Median(values []float64) float64 {
 	return (known[half-1] + known[half]) / 2
 }
 
+// Quantile returns the lowest of values that a share q of them does not exceed, or NaN if there are none.
+func Quantile(values []float64, q float64) float64 {
+	known := sorted(values)
+	if len(known) == 0 {
+		return math.NaN()
+	}
+	rank := int(math.Ceil(q * float64(len(known))))
+	return known[max(rank, 1)-1]
+}
+
 // Between returns the range in which the median would be if values went on for
 // ever, in 95 of 100 cases. That needs six values: of fewer it returns the lowest and
 // the highest.

@@ -15,17 +15,19 @@ import (
 // childEnv carries a job to a process of this very program.
 const childEnv = "HOLDFAST_BENCH_JOB"
 
-// job is what a child does: wait for a lock again and again, or hold many.
+// job is what a child does: wait for a lock again and again, hold many, or be a link.
 type job struct {
 	Contestant string
 	Env        contest.Env
 	Shape      Shape
 	Dur        time.Duration
+	LinkTo     string // If it is set, the child is a link to this server.
 }
 
-// report is what a child says: an empty one once it is ready, and one at its end.
+// report is what a child says: one once it is ready, and one at its end.
 type report struct {
 	Err     string
+	Addr    string // A link that is ready listens here.
 	Metrics Metrics
 	Turns   [][]turnOf // by goroutine
 }
@@ -54,7 +56,9 @@ func Child() {
 		return err
 	}
 	var out report
-	if err == nil {
+	if err == nil && j.LinkTo != "" {
+		err = j.serveLink(say, heard)
+	} else if err == nil {
 		out, err = j.do(begin)
 	}
 	if err != nil {
@@ -85,7 +89,8 @@ func (j job) do(begin func() error) (report, error) {
 type child struct {
 	*proc.Child
 
-	out *gob.Decoder
+	out   *gob.Decoder
+	ready report
 }
 
 // spawn starts a child and returns once it is ready.
@@ -98,8 +103,8 @@ func spawn(j job, within time.Duration) (*child, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &child{process, gob.NewDecoder(process.Out)}
-	if _, err := c.hear(within); err != nil {
+	c := &child{Child: process, out: gob.NewDecoder(process.Out)}
+	if c.ready, err = c.hear(within); err != nil {
 		c.Kill()
 		return nil, fmt.Errorf("not ready: %w", err)
 	}

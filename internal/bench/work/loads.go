@@ -57,6 +57,30 @@ var (
 	million = Shape{Leases: 1_000_000, TTL: 10 * time.Second, Dur: 20 * time.Second, Only: []string{"holdfast-nowait"}}
 )
 
+// These take part in W12: the floor, holdfast, and each other library both as documented and tuned.
+var (
+	onFreeNames = []string{"floor", "redislock", "redsync", "redsync-rueidis", "rueidislock", "rueidislock-1key", "holdfast"}
+	onOneName   = append([]string{"redislock-1ms"}, onFreeNames...)
+)
+
+// acrossALink is W12. The link itself would use up two cores at ten times 2,000 arrivals, so the second rate is a tenth.
+func acrossALink(reps, contendedReps int) Workload {
+	shapes := []Shape{
+		{Goroutines: 1, Dur: 100 * ms}, {Goroutines: 8}, {Goroutines: 64}, {Goroutines: 640, Reps: 3, Dur: 500 * ms},
+		{Arrivals: 200, Reps: 3}, {Arrivals: 2000},
+		{Arrivals: 70, Replicas: 4, One: true, Hold: 5 * ms, Reps: contendedReps, Dur: 3 * time.Second},
+		{Goroutines: 8, Replicas: 8, One: true, Hold: 5 * ms, Reps: contendedReps, Dur: 2 * time.Second},
+	}
+	for i := range shapes {
+		s := &shapes[i]
+		s.RTT, s.Only = 2*ms, onFreeNames
+		if s.One {
+			s.Only = onOneName
+		}
+	}
+	return Workload{"w12", W12, Load{Reps: reps, Dur: 300 * ms, Shapes: shapes}}
+}
+
 // The ratios of W1 and W2 vary by about 0.1 on two cores, so even a quick run takes the median of 21
 // repetitions. One goroutine is the load of W1, and has no goal in W2.
 func oneCaller() Workload { return Workload{"w1", W1, Load{Reps: 21, Dur: 100 * ms}} }
@@ -65,7 +89,7 @@ func manyNames() Workload {
 	return Workload{"w2", W2, Load{Reps: 21, Dur: 100 * ms, Shapes: append([]Shape{{Goroutines: 1, Reps: 3}}, judgedNames...)}}
 }
 
-// Full is what takes about 35 minutes on two cores and one server.
+// Full is what takes about 40 minutes on two cores and one server.
 func Full() []Workload {
 	return []Workload{
 		oneCaller(),
@@ -88,13 +112,14 @@ func Full() []Workload {
 		{"w9", W9, Load{Reps: 15, Dur: 100 * ms, Shapes: uses}},
 		{"w10", W10, Load{Reps: 9, Dur: 400 * ms, Shapes: inMySQL}},
 		{"w11", W11, Load{Reps: 5, Dur: 3 * time.Second, Shapes: mysqlProcesses}},
+		acrossALink(21, 3),
 	}
 }
 
 // QuickTTL keeps renewals and restart grace within the time of Quick.
 const QuickTTL = 3 * time.Second
 
-// Quick takes about nine minutes on one server and has every shape that a goal is about.
+// Quick takes about twelve minutes on one server and has every shape that a goal is about.
 func Quick() []Workload {
 	return []Workload{
 		oneCaller(),
@@ -121,10 +146,11 @@ func Quick() []Workload {
 		}}},
 		{"w10", W10, Load{Reps: 3, Dur: 200 * ms, Shapes: inMySQL}},
 		{"w11", W11, Load{Reps: 1, Dur: 3 * time.Second, Shapes: mysqlProcesses}},
+		acrossALink(9, 1),
 	}
 }
 
-// Turns is for two programs that take turns. They need about five minutes on one server.
+// Turns is for two programs that take turns. They need about six minutes on one server.
 // Repetitions are short, since neighbours are compared.
 func Turns() []Workload {
 	return []Workload{
@@ -140,5 +166,6 @@ func Turns() []Workload {
 			{Use: again}, {Use: inTurn}, {Use: takeOver}, {Use: fresh, RTT: 2 * ms}, far64, far1000,
 		}}},
 		{"w11", W11, Load{Reps: 7, Dur: 2 * time.Second, Shapes: mysqlProcesses[:2]}},
+		acrossALink(15, 3),
 	}
 }

@@ -29,7 +29,7 @@ func (r *Run) w5(c contest.Contestant, shape Shape, dur time.Duration) (Metrics,
 	defer srv[0].Flush()
 	first := server.Read(srv)
 	env := r.env(shape)
-	ch, err := spawn(job{c.Name, env, shape, dur}, readyWithin*time.Duration(1+shape.Leases/250_000))
+	ch, err := spawn(job{Contestant: c.Name, Env: env, Shape: shape, Dur: dur}, readyWithin*time.Duration(1+shape.Leases/250_000))
 	if err != nil {
 		return nil, err
 	}

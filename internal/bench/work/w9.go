@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/bench/stats"
-	"github.com/holdfast-go/holdfast/internal/testenv/link"
 )
 
 // Uses of names by one goroutine. Another process is another client here.
@@ -43,26 +42,9 @@ func (s Shape) calls() []call {
 }
 
 // W9 is names as programs use them, near to the server and far from it.
-func W9(r *Run, l Load) error {
-	for _, shape := range l.Shapes {
-		if err := r.w9(shape, l); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func W9(r *Run, l Load) error { return r.eachLink(l, r.w9) }
 
 func (r *Run) w9(shape Shape, l Load) error {
-	if shape.RTT > 0 {
-		far, err := link.Open(r.Servers[0].Addr())
-		if err != nil {
-			return err
-		}
-		defer far.Close()
-		far.Delay(shape.RTT/2, shape.RTT/2)
-		r.link = far.Addr()
-		defer func() { r.link = "" }()
-	}
 	here, done, err := r.open("w9", shape)
 	if err != nil {
 		return err

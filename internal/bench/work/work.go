@@ -25,8 +25,8 @@ type Run struct {
 	postgres string // URL, in W7
 	etcd     string // URL, in W8
 	mysql    string // DSN, in W10
-	link     string // address of a slow link to the first server, in W9
-	names    int    // used so far, in W9
+	link     string // address of a slow link to the first server, in W9 and W12
+	names    int    // used so far, in W9 and W12
 
 	// Wait, if set, returns when the next repetition may begin, or false if there
 	// is to be none.
@@ -47,8 +47,11 @@ type Load struct {
 type Shape struct {
 	Processes, Goroutines, Leases int
 
+	Arrivals int // In W12, this many calls a second arrive at random, in place of goroutines in a loop.
+	Replicas int // In W12, the calls are spread over this many clients.
+
 	Use   string        // of names by one goroutine, in W9
-	RTT   time.Duration // that the network adds, in W9
+	RTT   time.Duration // that the network adds, in W9 and W12
 	One   bool          // all want the same lock, where they could have one each
 	Hold  time.Duration // how long the lock is held
 	Stall time.Duration // for which the server is frozen, in W5
@@ -76,6 +79,12 @@ func (s Shape) String() string {
 	}
 	if s.Use != "" {
 		text = s.Use
+	}
+	if s.Arrivals > 0 {
+		text = count(s.Arrivals, "arrival") + " a second"
+	}
+	if s.Replicas > 0 {
+		text += " on " + count(s.Replicas, "replica")
 	}
 	if s.One {
 		text += ", one name"
