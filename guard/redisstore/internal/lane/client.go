@@ -8,7 +8,7 @@ import (
 
 // clientLimits are the settings of a lane that follow from the options of its client.
 type clientLimits struct {
-	distantWidth int           // This replaces minWidth while the link prefers small batches.
+	distantWidth int           // This replaces minWidth for a distant server.
 	silentWidth  int           // Below this width a batch may go because the others are silent.
 	minSilence   time.Duration // Less silence starts no check. It is 0 if the client cannot be checked.
 }
@@ -32,7 +32,7 @@ func newLimits(poolSize, maxActive int, readTimeout, writeTimeout time.Duration)
 		poolSize = min(poolSize, maxActive)
 	}
 	limits := clientLimits{
-		distantWidth: min(max(poolSize*2/3, minWidth), maxDistant), // A third of the pool is left to the application.
+		distantWidth: min(max(poolSize*2/3, minWidth), maxDistant), // Small batches leave a third of the pool to the application.
 		silentWidth:  maxWidth,
 	}
 	if readTimeout < 0 || writeTimeout < 0 { // The deadline of a check would stay on the connection.
