@@ -73,7 +73,7 @@ func parse(args []string) (*config, error) {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	w := f.String("w", "", "workloads, such as w1,w3 (default all)")
 	names := f.String("c", "", "contestants (default all); ratios need floor, or redsync-5 in w6")
-	f.BoolVar(&c.quick, "quick", false, "fewer shapes and shorter, except in w1 and w2: about ten minutes")
+	f.BoolVar(&c.quick, "quick", false, "fewer shapes and shorter, except in w1 and w2: about 13 minutes")
 	f.BoolVar(&c.together, "together", true, "servers and clients share all CPUs")
 	apart := f.Bool("apart", false, "servers and clients get half of the CPUs each; overrides -together")
 	f.StringVar(&c.shape, "s", "", "only shapes with this in their name, such as '256 goroutines'")
@@ -84,7 +84,7 @@ func parse(args []string) (*config, error) {
 		"(default all on the current Redis and w1 and w2 on Debian's; both with -against)")
 	f.StringVar(&c.out, "out", "", "folder for benchmark.md and benchmark.svg (default ../../docs/results if all is run, otherwise nothing is written)")
 	f.StringVar(&c.profile, "profile", "", "file for a CPU profile of this process on the first Redis: not of servers, and not of w4 and w5")
-	f.StringVar(&c.against, "against", "", "commit to compare holdfast with, in w1 to w5 and w9: about five minutes on each Redis")
+	f.StringVar(&c.against, "against", "", "commit to compare holdfast with, in w1 to w5, w9 and w12: about seven minutes on each Redis")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}

@@ -108,6 +108,24 @@ func TestAMeasurementWithoutTimeHasEveryMetric(t *testing.T) {
 	}
 }
 
+func TestALockAcrossALinkTakesTwoRoundTrips(t *testing.T) {
+	const trip = 5 * time.Millisecond
+	c := &config{ttl: time.Minute, contestants: []string{"holdfast"}}
+	load := work.Load{Reps: 1, Dur: time.Nanosecond, Shapes: []work.Shape{{Goroutines: 2, RTT: trip}, {Arrivals: 1, RTT: trip}}}
+	run, err := c.measure(redistest.Binary(t), []work.Workload{{Name: "w12", Do: work.W12, Load: load}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(run.Results) != len(load.Shapes) {
+		t.Fatalf("got %d results, want %d", len(run.Results), len(load.Shapes))
+	}
+	for _, r := range run.Results {
+		if took := r.Metrics["p50 ms"]; !stats.Known(took) || took < 10 {
+			t.Errorf("%s: took %v ms, want at least 10. %s", r.Shape, took, r.Note)
+		}
+	}
+}
+
 // smoke measures names for an instant.
 func smoke(t *testing.T, names []string) []work.Result {
 	t.Helper()
@@ -127,6 +145,7 @@ func smoke(t *testing.T, names []string) []work.Result {
 		{Name: "w9", Do: work.W9, Load: load(work.Shape{Use: "two processes in turn", RTT: time.Millisecond}, work.Shape{Goroutines: 2, One: true})},
 		{Name: "w10", Do: work.W10, Load: load(work.Shape{Goroutines: 2, One: true})},
 		{Name: "w11", Do: work.W11, Load: load(work.Shape{Processes: 2, Goroutines: 1, EachOnce: true})},
+		{Name: "w12", Do: work.W12, Load: load(work.Shape{Arrivals: 200, Replicas: 2, One: true, Hold: time.Millisecond, RTT: time.Millisecond})},
 	}, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -136,3 +136,19 @@ func TestThePageLeadsWithTheComparisonAndShowsEachGoalOnce(t *testing.T) {
 		t.Errorf("a row of the comparison is repeated in\n%s", rest)
 	}
 }
+
+func TestTheBestPeerForATimeHasTheShortest(t *testing.T) {
+	page := &report.Page{Current: true}
+	for c, took := range map[string]float64{"holdfast": 5.5, "redislock": 5, "rueidislock": 8, "floor": 4} {
+		page.Results = append(page.Results, work.Result{
+			Workload: "w12", Shape: "2000 arrivals a second, round trip 2ms", Contestant: c, Metrics: work.Metrics{"p50 ms": took},
+		})
+	}
+	want := []string{
+		"missed       2,000 arrivals a second over a 2 ms link, p50 ms, × the best peer: 1.10, goal ≤ 1",
+		"met          W12 minimum: 2,000 arrivals a second, p50 ms, × the best peer: 1.10, goal ≤ 1.12",
+	}
+	if got := verdicts(page); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -83,3 +83,11 @@ func TestJainIsOneForEqualSharesAndOneNthForOneWinner(t *testing.T) {
 		t.Errorf("Jain of one winner in four = %v, want 0.25", got)
 	}
 }
+
+func TestAQuantileIsOneOfTheValues(t *testing.T) {
+	for q, want := range map[float64]float64{0: 1, 0.5: 2, 0.51: 3, 1: 4} {
+		if got := stats.Quantile([]float64{4, 1, 3, 2}, q); got != want {
+			t.Errorf("Quantile(%v) = %v, want %v", q, got, want)
+		}
+	}
+}

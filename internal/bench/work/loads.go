@@ -150,7 +150,7 @@ func Quick() []Workload {
 	}
 }
 
-// Turns is for two programs that take turns. They need about six minutes on one server.
+// Turns is for two programs that take turns. They need about seven minutes on one server.
 // Repetitions are short, since neighbours are compared.
 func Turns() []Workload {
 	return []Workload{

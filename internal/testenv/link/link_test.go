@@ -3,6 +3,7 @@ package link_test
 import (
 	"io"
 	"net"
+	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -60,7 +61,6 @@ func TestALinkLeadsToAUnixSocket(t *testing.T) {
 	roundTrip(t, link.Start(t, "unix://"+path), server, "ping")
 }
 
-// The benchmark uses a link in this way.
 func TestAProxyMakesARoundTripLongerAndCounts(t *testing.T) {
 	const rtt = 20 * time.Millisecond
 	server := listen(t, "tcp", "127.0.0.1:0")
@@ -71,6 +71,28 @@ func TestAProxyMakesARoundTripLongerAndCounts(t *testing.T) {
 	require.GreaterOrEqual(t, roundTrip(t, l, server, "ping"), rtt)
 	writes, sent, received := l.Counts()
 	require.Equal(t, []int64{1, 4, 4}, []int64{writes, sent, received})
+}
+
+func TestAForgottenConnectionIsSilentAndANewOneWorks(t *testing.T) {
+	server := listen(t, "tcp", "127.0.0.1:0")
+	l := link.Start(t, server.Addr().String())
+	client := dial(t, l)
+	behind, err := server.Accept()
+	require.NoError(t, err)
+	defer behind.Close()
+	require.Eventually(t, func() bool { _, open := l.Connections(); return open == 1 }, time.Minute, time.Millisecond)
+	l.Forget()
+	ends := []net.Conn{client, behind}
+	for _, end := range ends {
+		_, err := io.WriteString(end, "lost")
+		require.NoError(t, err)
+	}
+	roundTrip(t, l, server, "ping")
+	for _, end := range ends {
+		require.NoError(t, end.SetDeadline(time.Now().Add(20*time.Millisecond)))
+		_, err := end.Read(make([]byte, 1))
+		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+	}
 }
 
 func TestALinkWithNoServerHangsUpAndCounts(t *testing.T) {
