@@ -43,6 +43,24 @@
 // it can. Requests made while others are in flight are sent together, in one pipeline or in shared
 // script calls; see [OneServer]. No request is delayed for this.
 //
+// # Silent requests
+//
+// If the round trip is at most 1 ms, most requests are repeated once after 25 ms of silence, except on a
+// Cluster and on a client with a Limiter. Otherwise a request is repeated only after a later one has overtaken
+// it. After 100 ms plus two round trips, or sooner if the ReadTimeout is below 400 ms, the store sends PING on a
+// new connection. If that is answered, it pings the idle connections of the pool, so that go-redis closes the
+// dead ones, and sends EVAL "return 1". Requests that are still silent after that answer are repeated, at most
+// twice. This needs a free slot in the pool, and has these limits:
+//
+//   - It takes about 250 ms plus 15 round trips. A call with a shorter deadline fails, and so does an attempt
+//     on a redlock whose node limit is shorter. With [Replicas], the [ReplicaTimeout] is added.
+//   - If the network drops the new connection too, the next one is opened 2.5 s later.
+//   - A request that is slow by itself is overtaken too, such as a large value on a congested link, or one
+//     for a frozen shard behind a proxy. Its two copies delay it further.
+//   - A Limiter or hook sees one timeout for each batch that was sent on a dead connection, after the
+//     ReadTimeout. It sees none for the pings of idle connections.
+//   - The scripts of package redisfence are never repeated, since they may not be idempotent.
+//
 // # Rights
 //
 // An ACL user needs

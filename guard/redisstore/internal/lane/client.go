@@ -1,6 +1,7 @@
 package lane
 
 import (
+	"math"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -9,7 +10,7 @@ import (
 // clientLimits are the settings of a lane that follow from the options of its client.
 type clientLimits struct {
 	distantWidth int           // This replaces minWidth for a distant server.
-	silentWidth  int           // Below this width a batch may go because the others are silent.
+	slots        int           // The lane occupies no more of the pool than this.
 	minSilence   time.Duration // Less silence starts no check. It is 0 if the client cannot be checked.
 }
 
@@ -22,24 +23,24 @@ func limitsOf(rdb redis.UniversalClient) clientLimits {
 		o := c.Options()
 		return newLimits(o.PoolSize, o.MaxActiveConns, o.ReadTimeout, o.WriteTimeout)
 	}
-	return clientLimits{distantWidth: minWidth, silentWidth: maxWidth} // A wrapper hides the options and the pool.
+	return clientLimits{distantWidth: minWidth, slots: math.MaxInt} // A wrapper hides the options and the pool.
 }
 
 // newLimits takes the options as go-redis has normalized them: 0 means no limit, and a negative
 // time-out means that the client never sets a deadline.
 func newLimits(poolSize, maxActive int, readTimeout, writeTimeout time.Duration) clientLimits {
-	if maxActive > 0 {
-		poolSize = min(poolSize, maxActive)
-	}
 	limits := clientLimits{
 		distantWidth: min(max(poolSize*2/3, minWidth), maxDistant), // Small batches leave a third of the pool to the application.
-		silentWidth:  maxWidth,
+		slots:        math.MaxInt,
+	}
+	if maxActive > 0 && maxActive < poolSize { // Such a client fails a command rather than wait for a connection.
+		poolSize, limits.distantWidth = maxActive, minWidth
 	}
 	if readTimeout < 0 || writeTimeout < 0 { // The deadline of a check would stay on the connection.
 		return limits
 	}
 	// A read on a dead connection keeps its slot until it times out, and the check needs a slot too.
-	limits.silentWidth = min(poolSize-1, maxWidth)
+	limits.slots = max(poolSize-1, minWidth)
 	limits.minSilence = usualSilence
 	if readTimeout > 0 { // The check has to end before the client gives the request up.
 		limits.minSilence = min(max(readTimeout/4, quickWithin), usualSilence)

@@ -154,14 +154,50 @@ func TestSilentBatchesShareOneCheck(t *testing.T) {
 }
 
 func TestSilentBatchesLeaveASlotOfThePoolToTheCheck(t *testing.T) {
+	for _, pool := range []int{4, 20} {
+		synctest.Test(t, func(t *testing.T) {
+			l, n := networkLane(t, 2*ms, pool, redis.Options{PoolSize: pool})
+			n.change(paused("", time.Second))
+			for range 40 {
+				askAll(t, l, 1)
+				time.Sleep(slowAfter + 1)
+			}
+			assert.Equal(t, pool-1, look(l).flying)
+		})
+	}
+}
+
+func TestRequestsShareTheSlotThatAbandonedBatchesHaveLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, n := networkLane(t, 2*ms, 20, redis.Options{PoolSize: 20})
-		n.change(paused("", time.Second))
-		for range 40 {
-			askAll(t, l, 1)
-			time.Sleep(slowAfter + 1)
-		}
-		assert.Equal(t, 19, look(l).flying)
+		l, n := networkLane(t, 2*ms, 4, redis.Options{PoolSize: 4, ReadTimeout: 5 * time.Second})
+		n.forget()
+		askAll(t, l, 3)
+		time.Sleep(time.Second)
+		_, all := askAll(t, l, 2*maxBatch)
+		assert.Equal(t, 1, look(l).flying)
+		<-all[0]
+		synctest.Wait()
+		assert.Equal(t, state{flying: 1}, look(l), "all others go in one batch")
+
+		idle(t, l)
+		askAll(t, l, 3)
+		assert.Greater(t, look(l).flying, 1, "the abandoned batches have timed out")
+	})
+}
+
+// A gateway that restarts is silent for a moment, and then knows none of the connections.
+func TestACheckWhoseOwnConnectionIsDroppedIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, n := networkLane(t, 2*ms, 8, redis.Options{})
+		n.forget()
+		n.change(func(command string) string {
+			if command == "hello" && n.count("hello") == 1 {
+				time.Sleep(30 * time.Second)
+			}
+			return ""
+		})
+		took, _ := insist(t, l)
+		assert.Less(t, took, 3*time.Second)
 	})
 }
 
@@ -237,5 +273,36 @@ func TestALimiterSeesNoTimeoutsButThoseOfItsOwnClient(t *testing.T) {
 		assert.Zero(t, b.timeouts.Load(), "after a sweep")
 		idle(t, l)
 		assert.EqualValues(t, 1, b.timeouts.Load(), "after the ReadTimeout of the abandoned request")
+	})
+}
+
+func (*breaker) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (*breaker) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (b *breaker) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		err := next(ctx, cmd)
+		b.ReportResult(err)
+		return err
+	}
+}
+
+// From go-redis 9.24 on, the pings pass through the hooks of the client.
+func TestAHookSeesNoTimeoutsOfASweep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b breaker
+		l, n := networkLane(t, 2*ms, 20, redis.Options{})
+		l.rdb.AddHook(&b)
+		n.forget()
+		insist(t, l)
+		assert.Zero(t, b.timeouts.Load())
+
+		n.change(func(string) string { return "-ERR no" })
+		q := releaseScript.fresh()
+		<-ask(t.Context(), l, q)
+		assert.Error(t, q.cmd.Err(), "the hook of the sweep must not get onto the client itself")
 	})
 }

@@ -35,7 +35,7 @@ func networkLane(t *testing.T, trip time.Duration, idle int, o redis.Options) (*
 	n := &network{trip: trip}
 	n.change(func(string) string { return "" })
 	o.Addr, o.Dialer, o.Protocol, o.DisableIdentity = "127.0.0.1:0", n.dial, 2, true
-	o.PoolSize = max(o.PoolSize, 20)
+	o.PoolSize = cmp.Or(o.PoolSize, 20)
 	rdb := redis.NewClient(&o)
 	t.Cleanup(func() {
 		time.Sleep(time.Minute) // Abandoned reads time out, and the server wakes up.
@@ -101,7 +101,10 @@ func (n *network) serve(conn net.Conn, number int) {
 		if endsPipeline := r.Buffered() == 0; endsPipeline {
 			time.Sleep(n.trip)
 		}
-		_, _ = io.WriteString(conn, reply+"\r\n") // The next read fails too.
+		_ = conn.SetWriteDeadline(time.Now().Add(time.Second)) // go-redis 9.22 leaves a connection open after a failed handshake.
+		if _, err := io.WriteString(conn, reply+"\r\n"); err != nil {
+			return
+		}
 	}
 }
 
