@@ -44,7 +44,9 @@ func (r *Run) inProcesses(c contest.Contestant, shape Shape, dur time.Duration, 
 	errs := make([]error, shape.Processes)
 	var wg sync.WaitGroup
 	for i := range children {
-		wg.Go(func() { children[i], errs[i] = spawn(job{Contestant: c.Name, Env: r.env(shape), Shape: shape, Dur: dur}, readyWithin) })
+		wg.Go(func() {
+			children[i], errs[i] = spawn(job{Contestant: c.Name, Env: r.env(shape), Shape: shape, Dur: dur}, readyWithin)
+		})
 	}
 	wg.Wait()
 	if err := errors.Join(errs...); err != nil {
