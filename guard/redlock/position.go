@@ -1,0 +1,159 @@
+package redlock
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/ticket"
+)
+
+// position is the entry of one owner in the queues of all nodes.
+type position struct {
+	quorum  *quorum
+	request guard.Request // It has the owner that the nodes know.
+	wake    chan struct{}
+
+	mu       sync.Mutex
+	notified []*node // These have notified the waiter since its last round began.
+	granted  bool    // A node has granted the lease to this owner.
+	ended    bool
+}
+
+// attempt is one round of a position. It never changes, since its requests can outlast the round.
+type attempt struct {
+	*position
+	arrived time.Time // The nodes sort the waiter by this time.
+	reused  bool      // An earlier round has had this owner.
+}
+
+// attemptFor prepares the next round of a waiter, and gives it a position if it has none.
+func (q *quorum) attemptFor(r guard.Request) *attempt {
+	clock := q.clock()
+	q.rounds.mu.Lock()
+	defer q.rounds.mu.Unlock()
+	at := q.rounds.roundLocked(r.Owner, r)
+	reused := at.position != nil
+	if !reused {
+		r.Owner = ownerOf(r.Owner, at.n)
+		at.position = &position{quorum: q, request: r, wake: ticket.NewWake()}
+	}
+	at.position.forgetNotifications()
+	behindLastOwner := time.Duration(at.n) * time.Microsecond
+	return &attempt{position: at.position, arrived: at.arrival.by(clock).Add(behindLastOwner), reused: reused}
+}
+
+// acquire asks one node. The answer counts for the position even if the round is over by then, so no round
+// has to wait for a slow minority. If a is nil, the request takes no position.
+func (a *attempt) acquire(ctx context.Context, n *node, r guard.Request) (guard.Lease, error) {
+	if a == nil {
+		return n.acquire(ctx, r)
+	}
+	t := ticket.Ticket{Kind: ticket.Queue, Arrived: a.arrived, Notify: func() { a.notify(n) }}
+	l, err := n.acquire(ticket.With(ctx, t), r)
+	held, refused := errors.AsType[*guard.HeldError](err)
+	queueIsClosed := refused && held.Wake == nil && held.Value == ""
+	if queueIsClosed {
+		a.quorum.pollFor(r.Name)
+	}
+	a.mu.Lock()
+	a.granted = a.granted || err == nil
+	ended := a.ended
+	a.mu.Unlock()
+	switch {
+	case ended:
+		n.notifier.StopNotifying(r.Owner)
+	case err == nil, queueIsClosed:
+		a.wakeUp()
+	}
+	return l, err
+}
+
+func (p *position) hasGrant() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.granted
+}
+
+// notify counts a node on which the waiter's turn has come, or its entry is due to be refreshed.
+func (p *position) notify(n *node) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !slices.Contains(p.notified, n) {
+		p.notified = append(p.notified, n)
+	}
+	if len(p.notified) >= p.quorum.need {
+		p.wakeUp()
+	}
+}
+
+func (p *position) wakeUp() {
+	select {
+	case p.wake <- struct{}{}:
+	default:
+	}
+}
+
+// forgetNotifications drops those that the next round serves.
+func (p *position) forgetNotifications() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.notified = nil
+	select {
+	case <-p.wake:
+	default:
+	}
+}
+
+// end stops the notifications.
+func (p *position) end() {
+	p.mu.Lock()
+	p.ended = true
+	p.mu.Unlock()
+	ticket.DropWake(p.wake)
+	for _, n := range p.quorum.nodes {
+		n.notifier.StopNotifying(p.request.Owner)
+	}
+}
+
+// leave releases the entries and grants of a retired owner in the background.
+func (p *position) leave() {
+	p.end()
+	for _, n := range p.quorum.nodes {
+		n.clean(guard.Lease{Request: p.request})
+	}
+}
+
+// position returns the position of a waiter, or nil.
+func (rs *rounds) position(owner string) *position {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if at, _ := rs.byOwner.Get(owner); at != nil {
+		return at.position
+	}
+	return nil
+}
+
+// takePosition removes and returns the position of a waiter, or nil.
+func (rs *rounds) takePosition(owner string) (p *position) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if at, _ := rs.byOwner.Get(owner); at != nil {
+		p, at.position = at.position, nil
+	}
+	return p
+}
+
+// retirePosition is takePosition for a waiter whose next round needs a new owner.
+func (rs *rounds) retirePosition(owner string) (p *position) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if at, _ := rs.byOwner.Get(owner); at != nil && at.position != nil {
+		p, at.position = at.position, nil
+		at.n++
+	}
+	return p
+}
