@@ -146,6 +146,7 @@ func smoke(t *testing.T, names []string) []work.Result {
 		{Name: "w10", Do: work.W10, Load: load(work.Shape{Goroutines: 2, One: true})},
 		{Name: "w11", Do: work.W11, Load: load(work.Shape{Processes: 2, Goroutines: 1, EachOnce: true})},
 		{Name: "w12", Do: work.W12, Load: load(work.Shape{Arrivals: 200, Replicas: 2, One: true, Hold: time.Millisecond, RTT: time.Millisecond})},
+		{Name: "w13", Do: work.W13, Load: load(work.Shape{Goroutines: 2, Replicas: 2, Nodes: 3, One: true, RTT: time.Millisecond})},
 	}, nil)
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,8 @@ func rueidislocks() []Contestant {
 			rueidislock.LockerOption{KeyMajority: 1, NoLoopTracking: true}),
 		rueidislockOf("rueidislock-poll", "w2 w3 w4", "tuned: 1 key, no client-side caching, polls every 1 ms", 1,
 			rueidislock.LockerOption{KeyMajority: 1, TryNextAfter: time.Millisecond, ClientOption: rueidis.ClientOption{DisableCache: true}}),
+		rueidislockOf("rueidislock-3", "w13", "NoLoopTracking, 2 of 3 keys, which a client of ours spreads over three servers", 3,
+			rueidislock.LockerOption{KeyMajority: 2, NoLoopTracking: true}),
 		rueidislockOf("rueidislock-5", "w6", "NoLoopTracking, 3 of 5 keys, which a client of ours spreads over five servers", 5,
 			rueidislock.LockerOption{KeyMajority: 3, NoLoopTracking: true}),
 	}

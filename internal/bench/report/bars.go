@@ -103,7 +103,7 @@ func (b bar) than(over series) bar {
 
 // otherBars are the goals that the comparison with other libraries does not show.
 func otherBars() []bar {
-	return slices.Concat(w1Bars(), w3Bars(), w4Bars(), w5Bars(), w6Bars(), w7Bars(), w8Bars(), w9Bars(), w10Bars(), w12Bars())
+	return slices.Concat(w1Bars(), w3Bars(), w4Bars(), w5Bars(), w6Bars(), w7Bars(), w8Bars(), w9Bars(), w10Bars(), w12Bars(), w13Bars())
 }
 
 // w1Bars count round trips, which are a property of the protocol and do not depend on the machine.
@@ -258,6 +258,31 @@ func w12Bars() []bar {
 		acrossALink("W12 minimum: 8 callers", g8, "pairs/s", 0.95),
 		acrossALink("W12 minimum: 64 callers", g64, "pairs/s", 0.97),
 	}
+}
+
+// w13Bars compare the queue of a Redlock with that of one Redis, and with the libraries that have none.
+func w13Bars() []bar {
+	const (
+		arriving = "70 arrivals a second on 4 replicas"
+		eight    = "8 goroutines on 8 replicas"
+		eighty   = "80 goroutines on 80 replicas"
+	)
+	of := func(load, state, metric string) series {
+		return series{"w13", load + ", one name, held 5ms" + state + far, "holdfast-quorum-3", metric}
+	}
+	var bars []bar
+	for _, load := range []string{arriving, eight} {
+		p99, degraded := of(load, "", "p99 ms"), of(load, ", 1 of 3 frozen", "p99 ms")
+		bars = append(bars,
+			atMost("W13 "+load+": p99, × one Redis", p99, 1.3).than(by(p99, "holdfast")),
+			atMost("W13 "+load+": p99, × "+bestPeer, p99, 0.25).than(by(p99, bestPeer)),
+			atMost("W13 "+load+", 1 of 3 frozen: p99, × one Redis", degraded, 1.3).than(by(degraded, "holdfast")),
+		)
+	}
+	return append(bars,
+		neverAbove(of(eighty, "", "max ms"), 5000),
+		atLeast("W13 "+eighty+": pairs/s, × that of 8", of(eighty, "", "pairs/s"), 0.8).than(of(eight, "", "pairs/s")),
+	)
 }
 
 // ofThisRun returns those of the bars whose workload was run.

@@ -45,6 +45,9 @@ var tables = []table{
 		"crossings/s", "acquisitions/s", "statements/acq", "hand-over p50 µs", "wait p99 ms", "Jain of processes", "two holders", "errors",
 	}},
 	{"w12", "W12: a service across a link", "floor", []string{"p50 ms", "p99 ms", "max ms", "pairs/s", "commands/pair", "client CPU µs", "two holders"}},
+	{"w13", "W13: one name on three servers across a link", "holdfast", []string{
+		"p99 ms", "p50 ms", "max ms", "pairs/s", "commands/pair", "client CPU µs", "two holders",
+	}},
 }
 
 func (p *Page) table(t table) string {

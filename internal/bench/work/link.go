@@ -11,7 +11,7 @@ import (
 )
 
 // eachLink calls measure for each shape. If the shape has a round trip, the sessions that it opens
-// reach the first server across such a link.
+// reach each of its servers across such a link.
 func (r *Run) eachLink(l Load, measure func(Shape, Load) error) error {
 	for _, shape := range l.Shapes {
 		if err := r.acrossLink(shape, func() error { return measure(shape, l) }); err != nil {
@@ -21,21 +21,23 @@ func (r *Run) eachLink(l Load, measure func(Shape, Load) error) error {
 	return nil
 }
 
-// acrossLink runs the link in a child process, so that it does not share the contestants' scheduler and heap.
+// acrossLink runs each link in a child process, so that it does not share the contestants' scheduler and heap.
 func (r *Run) acrossLink(shape Shape, measure func() error) error {
 	if shape.RTT == 0 {
 		return measure()
 	}
-	link, err := spawn(job{LinkTo: r.Servers[0].Addr(), Shape: shape}, 10*hangs)
-	if err != nil {
-		return fmt.Errorf("link: %w", err)
+	defer func() { r.links = nil }()
+	for _, s := range r.Servers[:max(shape.Nodes, 1)] {
+		link, err := spawn(job{LinkTo: s.Addr(), Shape: shape}, 10*hangs)
+		if err != nil {
+			return fmt.Errorf("link: %w", err)
+		}
+		defer link.Kill()
+		if err := place.Server(link.Process.Pid); err != nil {
+			return err
+		}
+		r.links = append(r.links, link.ready.Addr)
 	}
-	defer link.Kill()
-	if err := place.Server(link.Process.Pid); err != nil {
-		return err
-	}
-	r.link = link.ready.Addr
-	defer func() { r.link = "" }()
 	return measure()
 }
 

@@ -81,6 +81,21 @@ func acrossALink(reps, contendedReps int) Workload {
 	return Workload{"w12", W12, Load{Reps: reps, Dur: 300 * ms, Shapes: shapes}}
 }
 
+// contendedRedlock is W13. The other libraries take part only where a goal compares with them.
+func contendedRedlock(reps int) Workload {
+	holdfasts := []string{"holdfast", "holdfast-quorum-3"}
+	shapes := []Shape{
+		{Arrivals: 70, Replicas: 4}, {Goroutines: 8, Replicas: 8},
+		{Goroutines: 80, Replicas: 80, Dur: 6 * time.Second, Only: holdfasts[1:]}, // A starved call can wait for over 5 s.
+		{Arrivals: 70, Replicas: 4, Frozen: true, Only: holdfasts}, {Goroutines: 8, Replicas: 8, Frozen: true, Only: holdfasts},
+	}
+	for i := range shapes {
+		s := &shapes[i]
+		s.Nodes, s.RTT, s.One, s.Hold = 3, 2*ms, true, 5*ms
+	}
+	return Workload{"w13", W13, Load{Reps: reps, Dur: 3 * time.Second, Shapes: shapes}}
+}
+
 // The ratios of W1 and W2 vary by about 0.1 on two cores, so even a quick run takes the median of 21
 // repetitions. One goroutine is the load of W1, and has no goal in W2.
 func oneCaller() Workload { return Workload{"w1", W1, Load{Reps: 21, Dur: 100 * ms}} }
@@ -113,6 +128,7 @@ func Full() []Workload {
 		{"w10", W10, Load{Reps: 9, Dur: 400 * ms, Shapes: inMySQL}},
 		{"w11", W11, Load{Reps: 5, Dur: 3 * time.Second, Shapes: mysqlProcesses}},
 		acrossALink(21, 3),
+		contendedRedlock(5),
 	}
 }
 
@@ -147,6 +163,7 @@ func Quick() []Workload {
 		{"w10", W10, Load{Reps: 3, Dur: 200 * ms, Shapes: inMySQL}},
 		{"w11", W11, Load{Reps: 1, Dur: 3 * time.Second, Shapes: mysqlProcesses}},
 		acrossALink(9, 1),
+		contendedRedlock(1),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,27 +25,46 @@ func (r *Run) w12(shape Shape, l Load) error {
 	if shape.One {
 		contestantsOf = "w3"
 	}
-	fleets := make([][]session, len(r.of(contestantsOf, shape))) // Each contestant has a session for each replica.
-	for range max(shape.Replicas, 1) {
-		open, done, err := r.open(contestantsOf, shape)
-		if err != nil {
-			return err
+	fleets, done, err := r.openFleets(contestantsOf, shape)
+	if err != nil {
+		return err
+	}
+	defer done()
+	r.serveInTurn("w12", fleets, shape, l)
+	return nil
+}
+
+// openFleets gives each contestant of a workload a session for each replica.
+func (r *Run) openFleets(workload string, shape Shape) (_ [][]session, done func(), err error) {
+	fleets := make([][]session, len(r.of(workload, shape)))
+	done = func() {
+		for _, s := range slices.Concat(fleets...) {
+			s.end()
 		}
-		defer done()
+	}
+	for range max(shape.Replicas, 1) {
+		open, _, err := r.open(workload, shape)
+		if err != nil {
+			done()
+			return nil, nil, err
+		}
 		for i, s := range open {
 			fleets[i] = append(fleets[i], s)
 		}
 	}
+	return fleets, done, nil
+}
+
+func (r *Run) serveInTurn(workload string, fleets [][]session, shape Shape, l Load) {
 	for rep := range r.reps(shape, l) {
 		for _, fleet := range turn(fleets, rep) {
 			if rep == 0 { // This opens the connections that the load needs. A lasting error shows below.
 				_, _ = r.serve(fleet, shape, rep, min(shape.dur(l), 200*ms))
 			}
 			m, err := r.flushIfFailed(r.serve(fleet, shape, rep, shape.dur(l)))
-			r.record("w12", shape, fleet[0].Name, rep, m, err)
+			r.record(workload, shape, fleet[0].Name, rep, m, err)
 		}
 	}
-	return nil
 }
 
 // service is the calls of one measurement.

@@ -61,11 +61,16 @@ func W6(r *Run, l Load) error {
 	return nil
 }
 
-// w6 breaks the servers once, and measures everybody with them.
-func (r *Run) w6(c condition, rep int, dur time.Duration) error {
+// awaitGrace returns when the restart grace of all servers is over.
+func (r *Run) awaitGrace() {
 	for _, s := range r.Servers {
 		time.Sleep(time.Until(s.Started.Add(contest.Grace(r.TTL))))
 	}
+}
+
+// w6 breaks the servers once, and measures everybody with them.
+func (r *Run) w6(c condition, rep int, dur time.Duration) error {
+	r.awaitGrace()
 	open, done, err := r.open("w6", Shape{})
 	if err != nil {
 		return err

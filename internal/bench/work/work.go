@@ -22,11 +22,11 @@ type Run struct {
 	Log     func(format string, args ...any)
 	Results []Result
 
-	postgres string // URL, in W7
-	etcd     string // URL, in W8
-	mysql    string // DSN, in W10
-	link     string // address of a slow link to the first server, in W9 and W12
-	names    int    // used so far, in W9 and W12
+	postgres string   // URL, in W7
+	etcd     string   // URL, in W8
+	mysql    string   // DSN, in W10
+	links    []string // addresses of slow links to the first servers
+	names    int      // used so far
 
 	// Wait, if set, returns when the next repetition may begin, or false if there
 	// is to be none.
@@ -50,8 +50,11 @@ type Shape struct {
 	Arrivals int // In W12, this many calls a second arrive at random, in place of goroutines in a loop.
 	Replicas int // In W12, the calls are spread over this many clients.
 
+	Nodes  int  // W13 uses this many servers.
+	Frozen bool // The last of them is frozen.
+
 	Use   string        // of names by one goroutine, in W9
-	RTT   time.Duration // that the network adds, in W9 and W12
+	RTT   time.Duration // that the network adds, in W9, W12 and W13
 	One   bool          // all want the same lock, where they could have one each
 	Hold  time.Duration // how long the lock is held
 	Stall time.Duration // for which the server is frozen, in W5
@@ -91,6 +94,9 @@ func (s Shape) String() string {
 	}
 	if s.Hold > 0 {
 		text += fmt.Sprintf(", held %v", s.Hold)
+	}
+	if s.Frozen {
+		text += fmt.Sprintf(", 1 of %d frozen", s.Nodes)
 	}
 	if s.RTT > 0 {
 		text += fmt.Sprintf(", round trip %v", s.RTT)
@@ -189,9 +195,7 @@ func (r *Run) env(s Shape) contest.Env {
 	for _, srv := range r.Servers {
 		env.Addrs = append(env.Addrs, srv.Addr())
 	}
-	if r.link != "" {
-		env.Addrs[0] = r.link
-	}
+	copy(env.Addrs, r.links)
 	return env
 }
 
