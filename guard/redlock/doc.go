@@ -1,6 +1,26 @@
 // Package redlock makes one lock of several independent Redis servers: Redlock, with
 // fencing tokens.
 //
+// # The queue
+//
+// A refused waiter joins the queues of all nodes with one time of arrival, and asks again when a majority
+// has notified it. A lease still takes the grants of a majority, so exclusion and tokens do not depend on the queue.
+//
+// A process queues if [guard.As] finds a redisstore in every node, and a majority lets it subscribe and publish.
+// Otherwise it polls, as the releases without a queue do. A node that sees such a process beside queued waiters
+// closes the queue of that name for a minute, and everybody polls. Waiters also poll during a cool-down of more
+// than a second, and while the nodes cannot store a position. The order has these limits:
+//
+//   - Arrivals are dated by the nodes' clocks, which a process knows to within a round trip. Waiters that arrive
+//     that close together may change positions.
+//   - The clocks may differ or be set. A waiter corrects an error of more than 100 ms with its next request,
+//     within 700 ms. But processes that reach different nodes can pass each other by the difference of those clocks.
+//   - A waiter that does not claim its turn within 300 ms may be passed. It regains its position when it asks again.
+//   - A process that polls can starve if its pauses last longer than a minute, or if it lacks the right to write
+//     the queue's keys while others have it.
+//   - A node that has refused the holder keeps its entry until the release, or for 2 s. Inspect lists only
+//     as many waiters as a majority has.
+//
 // # Data that outlives a lease
 //
 // The restart grace protects leases only. Saved values, cool-downs and the results of
