@@ -3,7 +3,9 @@ package timing_test
 import (
 	"context"
 	"errors"
+	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/ticket"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/guard/redlock"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
@@ -103,15 +106,16 @@ func TestASplitWaitsForANodeThatIsAlwaysSlow(t *testing.T) {
 
 func TestARefusalNamesTheHolderAlthoughAFasterNodeHasOnlyWaiters(t *testing.T) {
 	ns := start(t, 3)
-	defer ns[:2].hold(t)()
-	release := ns[2:].hold(t)
+	defer ns[1:].hold(t)()
+	release := ns[:1].hold(t)
 	dead, p := ns.process(t, noGrace), ns.process(t, noGrace, redlock.NodeLimit(5*time.Second))
 	for range 10 {
 		_ = refused(t, dead, waiting())
 	}
+	ns.awaitQueue(t, 10)
 	release()
 	p.links[1].Delay(20*time.Millisecond, 20*time.Millisecond)
-	held := refused(t, p, waiting())
+	held := refused(t, p, request("x"))
 	assert.Equal(t, "test", held.Holder)
 	assert.Greater(t, held.RetryIn, 30*time.Second)
 }
@@ -139,17 +143,40 @@ func TestExclusionAndTokensSurviveQueuesThatAreScrambled(t *testing.T) {
 	assert.Len(t, ts.order, processes*each)
 }
 
+// favouring puts one waiter first on its node, until the node has granted it the lease.
+type favouring struct {
+	guard.Store
+	label   string
+	granted *atomic.Bool
+}
+
+func (s favouring) Unwrap() guard.Store { return s.Store }
+
+func (s favouring) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
+	if r.Label != s.label || s.granted.Load() {
+		return s.Store.Acquire(ctx, r)
+	}
+	first := ticket.From(ctx)
+	first.Arrived = first.Arrived.Add(-time.Hour)
+	l, err := s.Store.Acquire(ticket.With(ctx, first), r)
+	s.granted.Store(err == nil)
+	return l, err
+}
+
 func TestOrdersThatDifferResolve(t *testing.T) {
 	ns := start(t, 3)
-	release, p := ns.hold(t), ns.process(t, noGrace)
+	release, stores := ns.hold(t), ns.stores(t)
 	requests := []guard.Request{waiting(), waiting(), waiting()}
+	for i := range stores {
+		requests[i].Label = strconv.Itoa(i)
+		stores[i] = favouring{stores[i], requests[i].Label, new(atomic.Bool)}
+	}
+	p, err := redlock.New(stores)
+	require.NoError(t, err)
 	for _, r := range requests {
 		_ = refused(t, p, r)
 	}
 	ns.awaitQueue(t, 3)
-	for i, owner := range ns[0].queue() { // Each node gets another first waiter, and will grant to it.
-		require.NoError(t, ns[i].rdb.ZIncrBy(t.Context(), queueKey, -1e9, owner).Err())
-	}
 	release()
 	var all sync.WaitGroup
 	for _, r := range requests {
@@ -206,7 +233,8 @@ func TestANodeInItsGraceKeepsNoTicket(t *testing.T) {
 	g, ts := guardOn(t, append(ns[:2].stores(t), restarted)), &turns{}
 	ts.Go(func() { ts.take(t, g, 0) })
 	ns[:2].awaitQueue(t, 1)
-	ns[2].awaitRequests(t, 4)
+	ns[2].ResetStats()
+	ns[2].awaitRequests(t, 6)
 	assert.Zero(t, ns[2].rdb.Exists(t.Context(), queueKey, waitersKey).Val())
 	release()
 	ts.Wait()
