@@ -2,6 +2,9 @@ package redlock
 
 import (
 	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -12,6 +15,8 @@ import (
 const (
 	cleanFor  = 5 * time.Minute // how long a node is asked to give up what it may still grant
 	cleanMost = 10_000          // leases in its list
+
+	cleanAtOnce = 64 // This many releases may be in flight. A redisstore sends them in a few pipelines.
 )
 
 // dirty is a lease that a node may have granted, or may grant yet.
@@ -58,32 +63,62 @@ func (d dirty) left() guard.Lease {
 	return l
 }
 
+// sweep works off the list. Waiters are queued behind its entries, so a node that answers gets many
+// releases at once. One that does not answer gets one at a time.
 func (n *node) sweep() {
-	pause := 10 * time.Millisecond
+	const firstPause = 10 * time.Millisecond
+	pause, width := firstPause, 1
 	for {
-		n.mu.Lock()
-		if len(n.dirty) == 0 {
-			n.cleaning, n.dirty = false, nil
-			n.mu.Unlock()
+		batch := n.takeDirty(width)
+		if len(batch) == 0 {
 			return
 		}
-		next := n.dirty[0]
-		n.mu.Unlock()
-
-		ctx, cancel := context.WithTimeoutCause(untraced.Background, time.Second, errNodeLimit)
-		err := storekit.Call(panicked, func() error { return n.Store.Release(ctx, abandoned(next.left())) })
-		cancel()
-		if err == nil || isLost(err) || permanent(err) && !storekit.IsPanic(err) || time.Now().After(next.until) {
-			pause = 10 * time.Millisecond
-			n.mu.Lock()
-			n.answeredLocked()
-			if len(n.dirty) > 0 && n.dirty[0] == next {
-				n.dirty = n.dirty[1:]
-			}
-			n.mu.Unlock()
-			continue
+		var releases sync.WaitGroup
+		var failed atomic.Bool
+		for _, d := range batch {
+			releases.Go(func() {
+				if !n.releaseDirty(d) {
+					failed.Store(true)
+				}
+			})
 		}
-		time.Sleep(pause)
-		pause = min(2*pause, time.Second)
+		releases.Wait()
+		if failed.Load() {
+			time.Sleep(pause)
+			pause, width = min(2*pause, time.Second), 1
+		} else {
+			pause, width = firstPause, cleanAtOnce
+		}
 	}
+}
+
+// takeDirty removes the first leases from the list. If there are none, the sweep is over.
+func (n *node) takeDirty(most int) []dirty {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.dirty) == 0 {
+		n.cleaning, n.dirty = false, nil
+		return nil
+	}
+	batch := n.dirty[:min(most, len(n.dirty))]
+	n.dirty = n.dirty[len(batch):]
+	return batch
+}
+
+// releaseDirty reports whether d is dealt with. Otherwise it puts d back at the front of the list, if there is room.
+func (n *node) releaseDirty(d dirty) bool {
+	ctx, cancel := context.WithTimeoutCause(untraced.Background, time.Second, errNodeLimit)
+	defer cancel()
+	err := storekit.Call(panicked, func() error { return n.Store.Release(ctx, abandoned(d.left())) })
+	hopeless := permanent(err) && !storekit.IsPanic(err) || time.Now().After(d.until)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if err == nil || isLost(err) || hopeless {
+		n.answeredLocked()
+		return true
+	}
+	if len(n.dirty) < cleanMost {
+		n.dirty = slices.Insert(n.dirty, 0, d)
+	}
+	return false
 }
