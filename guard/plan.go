@@ -13,7 +13,7 @@ import (
 type plan struct {
 	outage   time.Duration    // A call that waits for no holder still waits this long for the store.
 	repeat   time.Duration    // An unanswered request is repeated after this; 0 means answerIn.
-	poll     time.Duration    // A store that notifies no waiter is asked at least this often; 0 means no limit.
+	poll     time.Duration    // A Redlock, or a store that notifies no waiter, is asked at least this often; 0 means no limit.
 	ownLease bool             // The lease serves this call alone, which waits for its release.
 	patient  bool             // WaitBy does not apply.
 	ownLabel bool             // The call does not inherit a request with another label.

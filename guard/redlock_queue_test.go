@@ -21,9 +21,11 @@ type redlockQueue struct {
 	guard.Store
 	wake    <-chan struct{}
 	lastTTL atomic.Int64
+	asked   atomic.Int32
 }
 
 func (s *redlockQueue) Acquire(_ context.Context, r guard.Request) (guard.Lease, error) {
+	s.asked.Add(1)
 	s.lastTTL.Store(int64(r.TTL))
 	return guard.Lease{}, &guard.HeldError{State: guard.State{Name: r.Name}, Wake: s.wake}
 }
@@ -47,5 +49,24 @@ func TestACallThatWantsAnotherLeaseJoinsTheQueueOfARedlockAtOnce(t *testing.T) {
 		assert.Equal(t, time.Minute, time.Duration(store.lastTTL.Load()))
 		calls.Wait()
 		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
+// A result wakes the waiters one after the other, so on a slow link a short one would expire before it reached the last.
+func TestRememberAsksARedlockOftenEnoughToSeeAShortResult(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		requests := func(wake <-chan struct{}) int {
+			store := &redlockQueue{Store: memstore.New(), wake: wake}
+			g, err := guard.New(store, guard.Wait(950*time.Millisecond))
+			require.NoError(t, err)
+			_, err = guard.Remember(t.Context(), g.Name("x"), 400*time.Millisecond, func(context.Context) (int, error) { return 1, nil })
+			require.ErrorIs(t, err, guard.ErrHeld)
+			require.NoError(t, g.Close(t.Context()))
+			return int(store.asked.Load())
+		}
+		wake := ticket.NewWake()
+		assert.Equal(t, 10, requests(wake))
+		ticket.DropWake(wake)
+		assert.Equal(t, 1, requests(wake), "another store that notifies is not polled")
 	})
 }

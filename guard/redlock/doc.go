@@ -6,6 +6,8 @@
 // A refused waiter joins the queues of all nodes with one time of arrival, and asks again when a majority
 // has notified it. A lease still takes the grants of a majority, so exclusion and tokens do not depend on the queue.
 //
+// A waiter also asks every 200 ms, which keeps its entries alive and makes up for a lost notification.
+//
 // A process queues if [guard.As] finds a redisstore in every node, and a majority lets it subscribe and publish.
 // Otherwise it polls, as the releases without a queue do. A node that sees such a process beside queued waiters
 // closes the queue of that name for a minute, and everybody polls. Waiters also poll during a cool-down of more
@@ -13,13 +15,16 @@
 //
 //   - Arrivals are dated by the nodes' clocks, which a process knows to within a round trip. Waiters that arrive
 //     that close together may change positions.
-//   - The clocks may differ or be set. A waiter corrects an error of more than 100 ms with its next request,
-//     within 700 ms. But processes that reach different nodes can pass each other by the difference of those clocks.
+//   - The clocks may differ or be set. A waiter corrects an error of more than 100 ms with its next request.
+//     But processes that reach different nodes can pass each other by the difference of those clocks.
 //   - A waiter that does not claim its turn within 300 ms may be passed. It regains its position when it asks again.
 //   - A process that polls can starve if its pauses last longer than a minute, or if it lacks the right to write
 //     the queue's keys while others have it.
 //   - A node that has refused the holder keeps its entry until the release, or for 2 s. Inspect lists only
 //     as many waiters as a majority has.
+//
+// A node that is much farther away than the others often refuses the next holder, because the release has not
+// reached it yet. It gets the lease at the first renewal. If another node fails before that, the lease can end with its TTL.
 //
 // # Data that outlives a lease
 //

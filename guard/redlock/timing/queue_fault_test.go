@@ -129,7 +129,7 @@ func TestExclusionAndTokensSurviveQueuesThatAreScrambled(t *testing.T) {
 		for i := 0; ctx.Err() == nil; i++ {
 			n := ns[i%len(ns)]
 			if queue := n.queue(); len(queue) > 0 {
-				n.rdb.ZAddXX(ctx, queueKey, redis.Z{Member: queue[i%len(queue)], Score: float64(-1<<53 + i)})
+				n.rdb.ZAddXX(ctx, queueKey, redis.Z{Member: queue[i%len(queue)], Score: float64(i) - 1<<53})
 			}
 			if i%7 == 0 {
 				n.rdb.Del(ctx, queueKey, waitersKey)
