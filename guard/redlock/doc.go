@@ -24,7 +24,8 @@
 //     as many waiters as a majority has.
 //
 // A node that is much farther away than the others often refuses the next holder, because the release has not
-// reached it yet. It gets the lease at the first renewal. If another node fails before that, the lease can end with its TTL.
+// reached it yet. It gets the lease 250 ms after a grant from the queue, and otherwise at the first renewal. If
+// another node fails before that, the lease can end with its TTL.
 //
 // # Data that outlives a lease
 //

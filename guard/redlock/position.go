@@ -19,7 +19,7 @@ type position struct {
 
 	mu       sync.Mutex
 	notified []*node // These have notified the waiter since its last round began.
-	granted  bool    // A node has granted the lease to this owner.
+	granted  []*node // These have granted the lease to this owner.
 	ended    bool
 }
 
@@ -60,7 +60,9 @@ func (a *attempt) acquire(ctx context.Context, n *node, r guard.Request) (guard.
 		a.quorum.pollFor(r.Name)
 	}
 	a.mu.Lock()
-	a.granted = a.granted || err == nil
+	if err == nil && !slices.Contains(a.granted, n) {
+		a.granted = append(a.granted, n)
+	}
 	ended := a.ended
 	a.mu.Unlock()
 	switch {
@@ -72,10 +74,10 @@ func (a *attempt) acquire(ctx context.Context, n *node, r guard.Request) (guard.
 	return l, err
 }
 
-func (p *position) hasGrant() bool {
+func (p *position) grants() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.granted
+	return len(p.granted)
 }
 
 // notify counts a node on which the waiter's turn has come, or its entry is due to be refreshed.

@@ -225,6 +225,24 @@ func TestARepairPassesTheQueue(t *testing.T) {
 	eventually(t, "repaired by one renewal", hasLease)
 }
 
+func TestALeaseFromTheQueueIsRepairedBeforeItsFirstRenewal(t *testing.T) {
+	ns := start(t, 3)
+	release, releaseLate := ns[:2].hold(t), ns[2:].hold(t)
+	p, r := ns.process(t, noGrace), waiting()
+	_ = refused(t, p, r)
+	ns.awaitQueue(t, 1)
+	release()
+	renewal := p.links[0].HoldRequest(redistest.Match{Command: "eval", Contains: "Extends leases"})
+	l := acquire(t, p, r)
+	ends := time.Now().Add(r.TTL)
+	renewal.Wait(t, 1)
+	releaseLate()
+	renewal.End()
+	eventually(t, "repaired", func() bool { return ns.holder(t, 2, "x") == l.Owner })
+	asked := time.Now()
+	assert.Less(t, ns[1].rdb.PTTL(t.Context(), leaseKey("x")).Val(), ends.Sub(asked)+100*time.Millisecond, "the repair has extended the lease")
+}
+
 func TestANodeInItsGraceKeepsNoTicket(t *testing.T) {
 	ns := start(t, 3)
 	release := ns[:2].hold(t)
