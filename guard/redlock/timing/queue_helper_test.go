@@ -98,10 +98,12 @@ func (ts *turns) take(t *testing.T, g *guard.Guard, who int) {
 // lineUp starts one process after the other, and returns when all wait on the watched nodes.
 func (ns nodes) lineUp(t *testing.T, processes int, watched nodes) *turns {
 	t.Helper()
-	ts, before := &turns{}, len(watched[0].queue())
+	ts, stores := &turns{}, watched.stores(t)
 	for i := range processes {
 		ts.join(t, ns, i)
-		watched.awaitQueue(t, before+i+1)
+		for _, store := range stores { // A count would not do, since a waiter has two entries while it changes its owner.
+			eventually(t, "in the queue", func() bool { return slices.Contains(queuedLabels(t, store), strconv.Itoa(i)) })
+		}
 	}
 	return ts
 }
