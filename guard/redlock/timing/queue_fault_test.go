@@ -214,7 +214,7 @@ func TestARepairPassesTheQueue(t *testing.T) {
 	p := ns.process(t, noGrace)
 	l := acquire(t, p, waiting())
 	hasLease := func() bool { return ns.holder(t, 2, "x") == l.Owner }
-	eventually(t, "granted by all", hasLease)
+	ns.awaitHolder(t, l)
 	for range 5 {
 		_ = refused(t, p, waiting())
 	}

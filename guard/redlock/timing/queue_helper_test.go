@@ -38,6 +38,14 @@ func (ns nodes) awaitQueue(t *testing.T, length int) {
 	}
 }
 
+// awaitHolder returns when the slower nodes have granted l too.
+func (ns nodes) awaitHolder(t *testing.T, l guard.Lease) {
+	t.Helper()
+	for i := range ns {
+		eventually(t, "granted by all", func() bool { return ns.holder(t, i, "x") == l.Owner })
+	}
+}
+
 // hold takes x for a minute on each of the nodes.
 func (ns nodes) hold(t *testing.T) (release func()) {
 	t.Helper()

@@ -87,6 +87,7 @@ func TestAQueuedWaiterGetsACachedResultAndRepairsIt(t *testing.T) {
 	ns := start(t, 3)
 	holder, p, r := ns.process(t, noGrace), ns.process(t, noGrace), waiting()
 	l := acquire(t, holder, waiting())
+	ns.awaitHolder(t, l)
 	held := refused(t, p, r)
 	l.Rest, l.Value = time.Minute, "42"
 	require.NoError(t, holder.Release(t.Context(), l))
