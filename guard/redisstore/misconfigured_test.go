@@ -54,8 +54,8 @@ func TestMisconfiguredClientsFailForGood(t *testing.T) {
 }
 
 // A proxy without a server behind it hangs up, as a server does that expects TLS.
+// The test is not parallel, since a request that a busy machine delays is repeated on one more connection.
 func TestAProxyThatHangsUpIsAnOutageAndGetsFewConnections(t *testing.T) {
-	t.Parallel()
 	proxy := link.Start(t, link.NoServer)
 	s := newStore(t, redistest.ClientAt(t, proxy.Addr()))
 	const requests = 5
