@@ -97,10 +97,17 @@ func (r *rig) cycles(want ...string) {
 	}
 }
 
+// connect leaves a working connection in the store's pool, and teaches the store nothing about native
+// commands. A lease whose request meets a closed connection is released by script, for its tombstone.
+func (r *rig) connect() {
+	r.Helper()
+	require.NoError(r, r.store.Release(r.Context(), guard.Lease{Request: request("handshake")}))
+}
+
 // quiet runs f and checks that the server has refused nothing meanwhile.
 func (r *rig) quiet(f func()) {
 	r.Helper()
-	require.NoError(r, r.store.Release(r.Context(), guard.Lease{Request: request("handshake")}))
+	r.connect()
 	r.server.ResetStats()
 	require.NoError(r, r.admin.ACLLogReset(r.Context()).Err())
 	f()
@@ -150,6 +157,7 @@ func TestNativeReleaseFollowsAFailoverToAnotherKindOfServer(t *testing.T) {
 	r.cycles("script", "native")
 	r.proxy.Retarget(next.server.Addr())
 	r.proxy.Reset()
+	r.connect()
 	r.admin = next.admin
 	r.cycles("native script", "script", "native")
 }

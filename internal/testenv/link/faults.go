@@ -91,6 +91,9 @@ func (l *Link) Refuse() {
 }
 
 // Reset ends every present connection with a TCP RST. What was held back is lost.
+//
+// The RST may arrive after Reset has returned, because a process that another test is starting keeps
+// a copy of the socket until its exec. The next request may therefore still use an ended connection.
 func (l *Link) Reset() {
 	l.mu.Lock()
 	conns := slices.Collect(maps.Keys(l.conns))
