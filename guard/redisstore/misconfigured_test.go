@@ -54,10 +54,13 @@ func TestMisconfiguredClientsFailForGood(t *testing.T) {
 }
 
 // A proxy without a server behind it hangs up, as a server does that expects TLS.
-// The test is not parallel, since a request that a busy machine delays is repeated on one more connection.
 func TestAProxyThatHangsUpIsAnOutageAndGetsFewConnections(t *testing.T) {
+	t.Parallel()
 	proxy := link.Start(t, link.NoServer)
-	s := newStore(t, redistest.ClientAt(t, proxy.Addr()))
+	// go-redis repeats a failed handshake after random pauses. Those can make a request silent for long
+	// enough to start a check for dead connections, which opens one more, up to twice a second.
+	withoutPauses := func(o *redis.Options) { o.MinRetryBackoff, o.MaxRetryBackoff = -1, -1 }
+	s := newStore(t, redistest.ClientAt(t, proxy.Addr(), withoutPauses))
 	const requests = 5
 	for range requests {
 		_, err := s.Acquire(t.Context(), request("x"))
