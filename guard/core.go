@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/guard/internal/recheck"
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
@@ -25,6 +26,7 @@ type core struct {
 	closed               <-chan struct{} // since Close or Shutdown was called
 	end                  context.CancelFunc
 	refusing             chan struct{} // It is closed once not even running work may make calls.
+	recheck              recheck.Func  // It is nil unless the store is a memstore, which refers to it weakly.
 
 	mu       sync.Mutex
 	alone    map[string]*call // A name is here while only one call uses it, and otherwise in queues.

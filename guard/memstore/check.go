@@ -7,7 +7,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/probe"
 )
 
-// Check implements [guard.Checker]. It fails only if ctx has ended.
+// Check implements [guard.Checker]. It fails only if ctx has ended, or during an outage; see [Store.SetOutage].
 func (s *Store) Check(ctx context.Context) error { return s.Diagnose(ctx).Err() }
 
 // Diagnose implements [guard.Checker]. It always warns that nothing outlives the process.

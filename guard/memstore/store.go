@@ -69,7 +69,11 @@ func (s *Store) Inspect(ctx context.Context, name string) (holders, queue []guar
 
 // List implements [guard.Inspector]. each may use the store.
 func (s *Store) List(ctx context.Context, each func(guard.State) bool) error {
-	for _, name := range s.allNames() {
+	names, err := s.allNames()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
 		holders, _, err := s.Inspect(ctx, name)
 		if err != nil || slices.ContainsFunc(holders, func(h guard.State) bool { return !each(h) }) {
 			return err
@@ -103,7 +107,11 @@ func (s *Store) Load(ctx context.Context, l guard.Lease) (v guard.Saved, err err
 
 // ListSaved implements [guard.Saver]. each may use the store.
 func (s *Store) ListSaved(ctx context.Context, each func(name string, v guard.Saved) bool) error {
-	for _, name := range s.allNames() {
+	names, err := s.allNames()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
 		if v, err := s.Load(ctx, guard.Lease{Request: guard.Request{Name: name}}); err != nil || v.Value != "" && !each(name, v) {
 			return err
 		}
@@ -111,8 +119,11 @@ func (s *Store) ListSaved(ctx context.Context, each func(name string, v guard.Sa
 	return context.Cause(ctx)
 }
 
-func (s *Store) allNames() []string {
+func (s *Store) allNames() ([]string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Collect(maps.Keys(s.names))
+	if s.outage {
+		return nil, errOutage
+	}
+	return slices.Collect(maps.Keys(s.names)), nil
 }
