@@ -1,0 +1,44 @@
+package moving
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/go-redsync/redsync/v4"
+)
+
+// Redsync returns the old lock for a mutex. Give the mutex the name and options that it has in the old release.
+func Redsync(mutex *redsync.Mutex) OldLock { return redsyncLock{mutex} }
+
+type redsyncLock struct{ mutex *redsync.Mutex }
+
+func (l redsyncLock) Key() string { return l.mutex.Name() }
+
+func (l redsyncLock) Lock(ctx context.Context) (time.Time, error) {
+	err := l.mutex.LockContext(ctx)
+	return l.mutex.Until(), redsyncError(err)
+}
+
+func (l redsyncLock) Extend(ctx context.Context) (time.Time, error) {
+	_, err := l.mutex.ExtendContext(ctx)
+	return l.mutex.Until(), redsyncError(err)
+}
+
+func (l redsyncLock) Unlock(ctx context.Context) error {
+	_, err := l.mutex.UnlockContext(ctx)
+	return redsyncError(err)
+}
+
+// redsyncError tells a refusal from an outage. If a node has failed, the refusals of a minority prove nothing.
+func redsyncError(err error) error {
+	if _, nodeFailed := errors.AsType[*redsync.RedisError](err); nodeFailed {
+		return err
+	}
+	_, byMajority := errors.AsType[*redsync.ErrTaken](err)
+	_, bySome := errors.AsType[*redsync.ErrNodeTaken](err)
+	if byMajority || bySome || errors.Is(err, redsync.ErrLockAlreadyExpired) {
+		return errNotOwner
+	}
+	return err
+}
