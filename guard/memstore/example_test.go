@@ -2,6 +2,7 @@ package memstore_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -23,4 +24,21 @@ func Example() {
 		return "billed", nil
 	}))
 	// Output: billed <nil>
+}
+
+// A test takes the lock away at the point that it wants to examine.
+func ExampleStore_Lose() {
+	store := memstore.New()
+	locks, _ := guard.New(store)
+	name := locks.Name("import")
+
+	err := guard.Do(context.Background(), name, func(ctx context.Context) error {
+		_ = store.Lose(name)
+		fmt.Println(guard.Classify(ctx, ctx.Err()))
+		return ctx.Err()
+	})
+	fmt.Println(errors.Is(err, guard.ErrLost))
+	// Output:
+	// interrupted
+	// true
 }

@@ -2,11 +2,14 @@ package redlock_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/guard/redlock"
 )
@@ -38,4 +41,29 @@ func Example() {
 	fmt.Println(guard.Value(ctx, locks.Name("invoice", "42"), func(context.Context) (string, error) {
 		return "billed", nil
 	}))
+}
+
+// A Redlock grants locks while a majority of its nodes is reachable. These nodes are in memory, and
+// the example of the package makes them of Redis servers.
+func ExampleNew() {
+	a, b, c := memstore.New(), memstore.New(), memstore.New()
+	store, err := redlock.New([]guard.Store{a, b, c})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	locks, _ := guard.New(store, guard.Wait(time.Second))
+	ctx := context.Background()
+	defer locks.Close(ctx)
+	bill := func(context.Context) error { return nil }
+
+	a.SetOutage(true)
+	fmt.Println("with one node down:", guard.Do(ctx, locks.Name("invoice", "42"), bill))
+
+	b.SetOutage(true)
+	err = guard.Do(ctx, locks.Name("invoice", "43"), bill)
+	fmt.Println("with two down, the store is unavailable:", errors.Is(err, guard.ErrUnavailable))
+	// Output:
+	// with one node down: <nil>
+	// with two down, the store is unavailable: true
 }
