@@ -24,11 +24,12 @@ func ExampleDo() {
 	store, _ := redisstore.New(rdb)
 	locks, _ := guard.New(store)
 
+	name := locks.Name("invoice", id).Wait(5 * time.Second) // The old lock waits for about as long.
 	mutex := rs.NewMutex("invoice:"+id, redsync.WithExpiry(10*time.Second))
-	err := moving.Do(ctx, locks.Name("invoice", id), moving.Redsync(mutex), bill)
+	err := moving.Do(ctx, name, moving.Redsync(mutex), bill)
 	fmt.Println(err)
 
-	opts := &redislock.Options{RetryStrategy: redislock.LinearBackoff(100 * time.Millisecond)}
-	err = moving.Do(ctx, locks.Name("invoice", id), moving.Redislock(locker, "invoice:"+id, 10*time.Second, opts), bill)
+	name = locks.Name("invoice", id).Wait(0) // Without options, the old lock does not wait.
+	err = moving.Do(ctx, name, moving.Redislock(locker, "invoice:"+id, 10*time.Second, nil), bill)
 	fmt.Println(err)
 }

@@ -31,27 +31,32 @@ type OldLock interface {
 // errNotOwner is how an OldLock reports that Redis has answered, and the lock is not the caller's.
 var errNotOwner = errors.New("this caller does not own it")
 
-// Do is like [guard.Do], but also holds old while work runs. It takes name first, unless ctx already
-// holds it, as in a job. So of all replicas with this release, only one call at a time polls for the
-// old lock. That wait follows the old lock's own options and ctx, and not [guard.Wait].
+// Do is like [guard.Do], but takes old after name, and holds both while work runs. So of all replicas
+// with this release, only one call at a time polls for the old lock.
 //
-// Do extends the old lock, and cancels the work if either lock is lost. Its errors match
-// [guard.ErrHeld], [guard.ErrUnavailable] and [guard.ErrLost] for both locks alike.
+// Each lock has its own wait. That for name has no limit by default, so give it one that matches the
+// old lock's options.
+//
+// Do extends the old lock, and cancels the work if either lock is lost. It returns [guard.ErrHeld],
+// [guard.ErrUnavailable] and [guard.ErrLost] for the old lock too. But if ctx ends while the old
+// lock's Redis is unreachable, the error is only that of ctx.
 func Do(ctx context.Context, name guard.Name, old OldLock, work func(context.Context) error) error {
-	// This assumes that both locks are in one Redis, and that the store has its default prefix.
-	if old.Key() == "lock:{"+name.String()+"}" {
-		return fmt.Errorf("%w: the old lock %q has holdfast's own key and would wait for itself, so use guard.Do", guard.ErrInvalid, old.Key())
-	}
-	if guard.Holds(ctx, name) {
-		return underOldLock(ctx, name, old, work)
-	}
-	return guard.Do(ctx, name, func(ctx context.Context) error { return underOldLock(ctx, name, old, work) })
+	return guard.Do(ctx, name, func(ctx context.Context) error { return Inside(ctx, name, old, work) })
 }
 
-func underOldLock(ctx context.Context, name guard.Name, old OldLock, work func(context.Context) error) (err error) {
+// Inside is [Do] for a function that already runs under name, such as that of a job or a leader.
+func Inside(ctx context.Context, name guard.Name, old OldLock, work func(context.Context) error) (err error) {
+	// Remove this check if holdfast uses another server than the old lock, or another prefix.
+	if old.Key() == "lock:{"+name.String()+"}" {
+		return fmt.Errorf("%w: the old lock %q has holdfast's own key, so in the same Redis it would wait for itself", guard.ErrInvalid, old.Key())
+	}
 	until, err := old.Lock(ctx)
 	if err != nil {
 		return lockError(ctx, old, err)
+	}
+	if !guard.Holds(ctx, name) { // The wait may have been long.
+		_ = unlock(ctx, old)
+		return fmt.Errorf("%w: %q is not held any more, or never was", guard.ErrLost, name)
 	}
 
 	// The lease is independent of ctx, because cancelled work needs its lock until it has returned.
@@ -81,10 +86,10 @@ func underOldLock(ctx context.Context, name guard.Name, old OldLock, work func(c
 // lockError gives the error of old.Lock the meaning that holdfast's callers expect.
 func lockError(ctx context.Context, old OldLock, err error) error {
 	switch {
+	case errors.Is(err, errNotOwner):
+		return errors.Join(fmt.Errorf("%w: the old lock %q", guard.ErrHeld, old.Key()), ctx.Err())
 	case ctx.Err() != nil:
 		return fmt.Errorf("waiting for the old lock %q: %w", old.Key(), ctx.Err())
-	case errors.Is(err, errNotOwner):
-		return fmt.Errorf("%w: the old lock %q", guard.ErrHeld, old.Key())
 	default:
 		return fmt.Errorf("%w: the old lock %q: %w", guard.ErrUnavailable, old.Key(), err)
 	}

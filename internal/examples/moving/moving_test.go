@@ -145,11 +145,21 @@ func TestAHolderOfTheOldLockIsToldFromAnOutage(t *testing.T) {
 func TestADeadlineEndsTheWaitForTheOldLock(t *testing.T) {
 	forEachMiddle(t, func(t *testing.T, m *middle) {
 		m.occupyOldLock()
-		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-		defer cancel()
-		err := m.do(ctx, oldConfig{key: oldKey, ttl: time.Minute, tries: math.MaxInt}, m.mustNotRun)
+		untilDeadline := func() error {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			return m.do(ctx, oldConfig{key: oldKey, ttl: time.Minute, tries: math.MaxInt}, m.mustNotRun)
+		}
+		err := untilDeadline()
 		assert.ErrorIs(t, err, context.DeadlineExceeded)
+		assert.ErrorIs(t, err, guard.ErrHeld)
 		assert.NotErrorIs(t, err, guard.ErrUnavailable)
+
+		m.oldLink.Refuse()
+		m.oldLink.Reset()
+		err = untilDeadline()
+		assert.Error(t, err)
+		assert.NotErrorIs(t, err, guard.ErrHeld)
 	})
 }
 
@@ -259,7 +269,9 @@ func TestAHandlerExcludesTheOldReleaseAndTheMiddlewareOfTheLast(t *testing.T) {
 func TestAJobIsNotRecordedAsDoneWhileAnOldReplicaRunsIt(t *testing.T) {
 	forEachMiddle(t, func(t *testing.T, m *middle) {
 		stateAfter := func(work func(context.Context) error) job.State {
-			_ = job.RunNow(t.Context(), m.name, func(ctx context.Context, _ time.Time) error { return m.do(ctx, longLived, work) })
+			_ = job.RunNow(t.Context(), m.name, func(ctx context.Context, _ time.Time) error {
+				return moving.Inside(ctx, m.name, m.peer.oldLock(m.oldClient, longLived), work)
+			})
 			info, err := job.Status(t.Context(), m.name)
 			require.NoError(t, err)
 			return info.State
@@ -267,5 +279,28 @@ func TestAJobIsNotRecordedAsDoneWhileAnOldReplicaRunsIt(t *testing.T) {
 		assert.Equal(t, job.Succeeded, stateAfter(func(context.Context) error { return nil }))
 		m.occupyOldLock()
 		assert.Equal(t, job.Failed, stateAfter(m.mustNotRun))
+	})
+}
+
+func TestABackgroundTaskDoesNotBorrowTheLockOfItsCaller(t *testing.T) {
+	forEachMiddle(t, func(t *testing.T, m *middle) {
+		var task context.Context
+		require.NoError(t, m.do(t.Context(), longLived, func(ctx context.Context) error {
+			task = context.WithoutCancel(ctx)
+			assert.ErrorIs(t, m.do(task, longLived, m.mustNotRun), guard.ErrNested)
+			return nil
+		}))
+		assert.ErrorIs(t, moving.Inside(task, m.name, m.peer.oldLock(m.oldClient, longLived), m.mustNotRun), guard.ErrLost)
+		assert.False(t, m.exists(oldKey))
+	})
+}
+
+func TestWithoutAWaitASecondReplicaSkipsTheWorkAsBefore(t *testing.T) {
+	forEachMiddle(t, func(t *testing.T, m *middle) {
+		other := newGuard(t, m.rdb).Name("order", "42").Wait(0)
+		require.NoError(t, m.do(t.Context(), longLived, func(context.Context) error {
+			assert.ErrorIs(t, moving.Do(t.Context(), other, m.peer.oldLock(m.rdb, longLived), m.mustNotRun), guard.ErrHeld)
+			return nil
+		}))
 	})
 }

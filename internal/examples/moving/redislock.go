@@ -42,16 +42,28 @@ func (l *redislockLock) Lock(ctx context.Context) (time.Time, error) {
 	return until, err
 }
 
+// obtain reports a holder also if a time limit ends the wait for it. That is ctx's deadline, or else the TTL.
 func (l *redislockLock) obtain(ctx context.Context) (*redislock.Lock, error) {
-	lock, err := l.client.Obtain(ctx, l.key, l.ttl, &l.opts)
-	reachedOwnLimit := errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
-	if !reachedOwnLimit {
-		return lock, err
+	opts, retries := l.opts, &noteRefusal{RetryStrategy: l.opts.RetryStrategy}
+	if opts.RetryStrategy != nil {
+		opts.RetryStrategy = retries
 	}
-	// Without a deadline Obtain gives up after the TTL. One more attempt tells a holder from an outage.
-	once := l.opts
-	once.RetryStrategy = redislock.NoRetry()
-	return l.client.Obtain(ctx, l.key, l.ttl, &once)
+	lock, err := l.client.Obtain(ctx, l.key, l.ttl, &opts)
+	if retries.refused && errors.Is(err, context.DeadlineExceeded) {
+		return nil, redislock.ErrNotObtained
+	}
+	return lock, err
+}
+
+// noteRefusal relies on Obtain asking for a pause only after a refusal.
+type noteRefusal struct {
+	redislock.RetryStrategy
+	refused bool
+}
+
+func (n *noteRefusal) NextBackoff() time.Duration {
+	n.refused = true
+	return n.RetryStrategy.NextBackoff()
 }
 
 func (l *redislockLock) Extend(ctx context.Context) (time.Time, error) {

@@ -16,7 +16,15 @@ type redsyncLock struct{ mutex *redsync.Mutex }
 func (l redsyncLock) Key() string { return l.mutex.Name() }
 
 func (l redsyncLock) Lock(ctx context.Context) (time.Time, error) {
+	// If ctx ends, LockContext does not say what has kept it waiting. A first attempt of our own does.
+	first := l.mutex.TryLockContext(ctx)
+	if first == nil {
+		return l.mutex.Until(), nil
+	}
 	err := l.mutex.LockContext(ctx)
+	if err != nil && ctx.Err() != nil {
+		err = first
+	}
 	return l.mutex.Until(), redsyncError(err)
 }
 
