@@ -36,7 +36,8 @@ type faultyRedis struct {
 func newFaultyRedis(t *testing.T) faultyRedis {
 	server := redistest.Start(t)
 	l, admin := link.Start(t, server.Addr()), server.Client(t)
-	// A slow release is otherwise sent again, and its copy cannot tell a loss from the work of the original.
+	// Without Unhurried a slow release is sent again. A missing key then proves no loss, because the first
+	// request may have deleted it.
 	store, err := redisstore.New(redistest.ClientAt(t, l.Addr(), redistest.Unhurried))
 	require.NoError(t, err)
 	return faultyRedis{store, l, func(key string) error { return admin.Del(t.Context(), key).Err() }}

@@ -34,12 +34,13 @@ var errNotOwner = errors.New("this caller does not own it")
 // Do is like [guard.Do], but takes old after name, and holds both while work runs. So of all replicas
 // with this release, only one call at a time polls for the old lock.
 //
-// Each lock has its own wait. That for name has no limit by default, so give it one that matches the
+// Each lock has its own wait. The wait for name has no limit by default, so set one that matches the
 // old lock's options.
 //
 // Do extends the old lock, and cancels the work if either lock is lost. It returns [guard.ErrHeld],
-// [guard.ErrUnavailable] and [guard.ErrLost] for the old lock too. But if ctx ends while the old
-// lock's Redis is unreachable, the error is only that of ctx.
+// [guard.ErrUnavailable] and [guard.ErrLost] for the old lock too. If ctx ends during the wait for the
+// old lock, the error is that of ctx. It also matches ErrHeld if that lock was found to be held, even
+// if its Redis has become unreachable since.
 func Do(ctx context.Context, name guard.Name, old OldLock, work func(context.Context) error) error {
 	return guard.Do(ctx, name, func(ctx context.Context) error { return Inside(ctx, name, old, work) })
 }

@@ -9,6 +9,7 @@ import (
 )
 
 // Redsync returns the old lock for a mutex. Give the mutex the name and options that it has in the old release.
+// If that calls TryLock, add redsync.WithTries(1).
 func Redsync(mutex *redsync.Mutex) OldLock { return redsyncLock{mutex} }
 
 type redsyncLock struct{ mutex *redsync.Mutex }
@@ -16,7 +17,8 @@ type redsyncLock struct{ mutex *redsync.Mutex }
 func (l redsyncLock) Key() string { return l.mutex.Name() }
 
 func (l redsyncLock) Lock(ctx context.Context) (time.Time, error) {
-	// If ctx ends, LockContext does not say what has kept it waiting. A first attempt of our own does.
+	// If ctx ends, LockContext does not say whether a holder or an outage has kept it waiting. The
+	// error of one extra attempt at the start tells them apart.
 	first := l.mutex.TryLockContext(ctx)
 	if first == nil {
 		return l.mutex.Until(), nil
