@@ -84,21 +84,24 @@ func (w *wire) carry(ctx context.Context, write bool, apply func()) error {
 		f = w.next()
 	}
 	w.mu.Unlock()
-	applied := make(chan struct{})
+	answered := make(chan struct{})
 	switch f {
 	case requestLost:
 	case requestLate:
 		time.AfterFunc(3*time.Second, apply)
 	default:
-		time.AfterFunc(w.trip/2, func() { apply(); close(applied) })
+		time.AfterFunc(w.trip/2, func() { apply(); time.Sleep(w.trip / 2); close(answered) })
 	}
 	if err := pause(ctx, w.trip); err != nil {
 		return err
 	}
 	switch f {
 	case delivered:
-		<-applied
-		return nil
+		select {
+		case <-answered:
+			return nil
+		case <-ctx.Done():
+		}
 	case answerReset, requestLate:
 		return errReset
 	}

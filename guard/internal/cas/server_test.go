@@ -22,6 +22,9 @@ type server struct {
 	rows   map[string]storedRow
 	writes int
 	reads  int
+
+	writeTime time.Duration        // Each write keeps its row for this long, whether it wins or not.
+	busyUntil map[string]time.Time // by name, when the last write that has arrived will be done
 }
 
 type storedRow struct {
@@ -30,7 +33,26 @@ type storedRow struct {
 	idle        time.Time
 }
 
-func newServer() *server { return &server{rows: map[string]storedRow{}} }
+func newServer() *server {
+	return &server{rows: map[string]storedRow{}, busyUntil: map[string]time.Time{}}
+}
+
+// slowDown makes each further write take that long, as a commit does.
+func (s *server) slowDown(writeTime time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.writeTime = writeTime
+}
+
+// awaitRow returns when a write that arrives now is done. Writes to one row take turns, as under a
+// row lock, and reads do not wait for them.
+func (s *server) awaitRow(name string) {
+	s.mu.Lock()
+	done := time.Now().Add(max(time.Until(s.busyUntil[name]), 0) + s.writeTime)
+	s.busyUntil[name] = done
+	s.mu.Unlock()
+	time.Sleep(time.Until(done))
+}
 
 func (s *server) row(name string) (cas.Row, error) {
 	stored, now := s.rows[name], time.Now().UTC()
@@ -65,17 +87,28 @@ func (l link) travel(f func()) {
 	time.Sleep(l.trip / 2)
 }
 
+// change is like travel, for a write to the row of name.
+func (l link) change(name string, f func()) {
+	if l.beforeWrite != nil {
+		l.beforeWrite()
+	}
+	time.Sleep(l.trip / 2)
+	l.awaitRow(name)
+	l.mu.Lock()
+	l.writes++
+	f()
+	l.mu.Unlock()
+	time.Sleep(l.trip / 2)
+}
+
 func (l link) Read(_ context.Context, name string) (row cas.Row, err error) {
 	l.travel(func() { l.reads++; row, err = l.row(name) })
 	return row, err
 }
 
 func (l link) Write(_ context.Context, row cas.Row, data []byte) (version string, _ error) {
-	if l.beforeWrite != nil {
-		l.beforeWrite()
-	}
-	l.travel(func() {
-		if l.writes++; l.rows[row.Name].version == row.Version {
+	l.change(row.Name, func() {
+		if l.rows[row.Name].version == row.Version {
 			version = rand.Text()
 			l.rows[row.Name] = storedRow{data: data, version: version, idle: row.IdleFrom()}
 		}
@@ -113,11 +146,7 @@ func (l posting) Read(ctx context.Context, name string) (cas.Row, error) {
 }
 
 func (l posting) WriteOrPost(_ context.Context, row cas.Row, data []byte, p cas.Post) (version string, _ error) {
-	if l.beforeWrite != nil {
-		l.beforeWrite()
-	}
-	l.travel(func() {
-		l.writes++
+	l.change(row.Name, func() {
 		switch r, ok := l.rows[row.Name]; {
 		case r.version == row.Version:
 			version = rand.Text()
