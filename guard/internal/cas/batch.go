@@ -21,6 +21,7 @@ type operation struct {
 	until     time.Time // of the lease, if it is a holder's call
 	since     time.Time
 	answer    chan result
+	refusals  chan result  // It is set for an acquisition on a Poster; see refusal.go.
 	refusal   atomic.Value // an error; see outrun
 	withdrawn atomic.Bool
 	read      atomic.Bool // A read for it has succeeded, so a write may follow.
@@ -31,10 +32,20 @@ type operation struct {
 	stale  bool        // That sum comes from a row that may be out of date.
 	seq    int64       // of the last note that has to succeed for it
 	posted time.Time   // the store's time at the read before that note
+
+	cannotYield bool // The latest read has shown that it has to write; see yield.go.
 }
 
 // isTry reports whether it asks for an exclusive lock without joining a queue.
 func (op *operation) isTry() bool { return op.Verb == verbAcquire && !op.Queue && op.Permits == 0 }
+
+// isClaim reports whether it is an acquisition that the latest attempt would grant.
+func (op *operation) isClaim() bool { return op.Verb == verbAcquire && op.result.err == nil }
+
+// needsReceipt reports whether it has posted a note that the receipt with that number does not void. Only a
+// receipt proves that the note cannot grant the name after a refusal. A waiter needs no such proof, because it
+// goes on asking or is abandoned.
+func (op *operation) needsReceipt(receipt int64) bool { return op.seq > receipt && !op.Queue }
 
 // toPost returns the call that others should apply if its write loses the race. A first attempt is not posted
 // for a Try, since the winner has most likely taken the lock, nor with a large value, which it would send twice.
@@ -89,6 +100,12 @@ func (s *Store) do(ctx context.Context, name string, op *operation) result {
 	}
 	op.answer, op.since, op.holderOnly = make(chan result, 1), time.Now(), s.poster == nil
 	defer op.withdrawn.Store(true)
+	var overdue <-chan time.Time
+	var refusals <-chan result // It is nil until op is overdue.
+	asked := op.call           // The worker changes the original.
+	if op.Verb == verbAcquire && s.poster != nil {
+		op.refusals, overdue = make(chan result, 1), time.After(s.patience(ctx))
+	}
 	s.mu.Lock()
 	b := s.batches[name]
 	if b == nil {
@@ -100,6 +117,15 @@ func (s *Store) do(ctx context.Context, name string, op *operation) result {
 	for end := op.since.Add(storekit.CallLimit); time.Now().Before(end); {
 		select {
 		case res := <-op.answer:
+			return res
+		case <-overdue:
+			refusals = op.refusals
+			if len(refusals) == 0 {
+				go s.preview(name, asked, op.refusals)
+			}
+		case res := <-refusals:
+			op.withdrawn.Store(true)
+			res.mayBeGranted = op.read.Load()
 			return res
 		case <-time.After(min(s.startWorker(name, b, op.until), time.Until(end))):
 		case <-s.life.Done():
@@ -161,4 +187,11 @@ func (s *Store) gather(u *update, b *batch) bool {
 		delete(s.batches, u.name)
 	}
 	return false
+}
+
+// hasRequests reports whether a request of this process for name is under way.
+func (s *Store) hasRequests(name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.batches[name] != nil
 }

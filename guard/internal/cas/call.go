@@ -45,8 +45,14 @@ type result struct {
 	version  guard.Version
 	err      error
 	held     *guard.HeldError // err, if the record has refused an acquisition
-	position int              // of the refused owner in the queue, or -1
+	position int              // of the refused owner in the queue, which it may have yet to take; -1 if it gets none
+
+	joinsIn      time.Duration // The owner takes its position only after this pause.
+	mayBeGranted bool          // A write or a note of the refused acquisition may still take the name.
 }
+
+// isAbandonment reports whether the call withdraws an owner that has no lease to its knowledge.
+func (c *call) isAbandonment() bool { return c.Verb == verbRelease && c.Token == 0 }
 
 // apply carries the call out on r.
 func (c *call) apply(r *record.Record, now time.Time) (res result) {

@@ -43,6 +43,10 @@ type Store struct {
 	waiters waiters
 	polls   chan struct{} // It has one element for each running poll.
 
+	pauses        storekit.Expiring[writePause] // by name
+	unsettled     storekit.Expiring[int64]      // by name; see noteUnsettled
+	refreshMargin time.Duration
+
 	mu      sync.Mutex
 	batches map[string]*batch // by name, while it has requests
 	written map[string]Row    // by name: the last write, if a release can start from it
@@ -55,6 +59,7 @@ func New(b Backend) *Store { return NewSkewed(b, 0) }
 func NewSkewed(b Backend, margin time.Duration) *Store {
 	s := &Store{backend: b, margin: margin, id: rand.Text()[:13], batches: map[string]*batch{}, written: map[string]Row{}, polls: make(chan struct{}, pollsAtOnce)}
 	s.poster, _ = b.(Poster)
+	s.refreshMargin = drawRefreshMargin()
 	s.life, s.end = context.WithCancelCause(untraced.Background)
 	s.working = context.WithValue(s.life, workerKey{}, true)
 	s.sweeper.running = make(chan struct{}, sweepsAtOnce)
@@ -94,8 +99,11 @@ func (s *Store) Acquire(ctx context.Context, q guard.Request) (guard.Lease, erro
 	}
 	switch s.unfollow(q); {
 	case res.err == nil:
+		s.pauses.Delete(q.Name)
 		res.lease.Request, res.lease.Since, res.lease.Until = q, sent, guard.Until(sent, q.TTL)
 		return res.lease, nil
+	case res.mayBeGranted:
+		return guard.Lease{}, storekit.MaybeGranted(res.err)
 	case !op.read.Load(), // A write that failed proves nothing, since the client library may have sent it twice.
 		errors.Is(res.err, ErrFull): // A creation grants nothing, and a release would need room itself.
 		return guard.Lease{}, storekit.NeverSent(res.err)

@@ -24,6 +24,7 @@ type update struct {
 func (u *update) answer(done func(*operation) bool) {
 	u.ops = slices.DeleteFunc(u.ops, func(op *operation) bool {
 		if done(op) {
+			op.result.mayBeGranted = op.result.held != nil && op.Queue && op.seq > 0
 			op.answer <- op.result
 			return true
 		}
@@ -48,20 +49,21 @@ func (u *update) attempt() (err error) {
 	}
 	row.Compact(row.Now)
 	in := decodeInbox(row)
-	// Only a receipt proves that a note cannot grant the name after a refusal.
-	settled := in.receipts[s.id].Seq
-	unsettled := func(op *operation) bool { return op.seq > settled }
 	u.answer(func(op *operation) bool {
 		op.read.Store(true) // A caller who withdraws either sees this, or is dropped before any write.
 		return op.shown(row, in, s.id) || op.outrun(row)
 	})
+	if s.poster != nil {
+		u.yield(row, in)
+	}
 	if len(u.ops) == 0 {
 		return nil
 	}
-	mustWrite := len(in.notes) > 0 || slices.ContainsFunc(u.ops, unsettled)
+	receipt, readTook := in.receipts[s.id].Seq, time.Since(began)
+	mustWrite := len(in.notes) > 0 || slices.ContainsFunc(u.ops, func(op *operation) bool { return op.needsReceipt(receipt) })
 	row.Updated = row.Now
 	before, _ := Encode(row.Record) // A record that cannot be encoded fails below.
-	post := u.apply(row, in, seq, time.Since(began))
+	post := u.apply(row, in, seq, readTook)
 	data, err := Encode(row.Record)
 	switch {
 	case err != nil:
@@ -69,7 +71,12 @@ func (u *update) attempt() (err error) {
 	case unread && first.result.err != nil:
 		return nil //nolint:nilerr // The next attempt reads the row.
 	case mustWrite || !bytes.Equal(before, data):
+		u.offerRefusals()
 		written, err := u.write(row, data, post)
+		postedClaim := !written && post.Note != nil && slices.ContainsFunc(u.ops, (*operation).isClaim)
+		if postedClaim || err != nil {
+			s.noteUnsettled(u.name, seq)
+		}
 		if err != nil {
 			return err
 		}
@@ -77,12 +84,7 @@ func (u *update) attempt() (err error) {
 			return nil // The row exists now, and the next attempt applies the calls.
 		}
 		if !written {
-			// A Guard takes a wait without a refusal for an outage. One stands unless an unposted call may have caused it.
-			stands := !slices.ContainsFunc(u.ops, func(op *operation) bool { return op.result.err == nil && op.seq == 0 })
-			u.answer(func(op *operation) bool {
-				op.lost, op.result.position = true, min(op.result.position, 0) // A waiter soon checks that it is in the queue.
-				return stands && op.result.err != nil && !unsettled(op)
-			})
+			u.lose(receipt, time.Since(began)-2*readTook)
 			return nil
 		}
 	}
@@ -90,10 +92,24 @@ func (u *update) attempt() (err error) {
 	return nil
 }
 
-// apply runs the inbox and then the operations that it has not carried out. It returns the change to the inbox.
+// lose follows a write that has lost its race, after about that time on the server. It answers the refusals
+// that stand, since a Guard takes a wait without a refusal for an outage.
+func (u *update) lose(receipt int64, onServer time.Duration) {
+	hasWaiter := slices.ContainsFunc(u.ops, func(op *operation) bool { return op.Verb == verbAcquire || op.isAbandonment() })
+	if hasWaiter && u.store.poster != nil {
+		u.store.startPause(u.name, pauseAfterLoss(onServer))
+	}
+	// A refusal stands unless an unposted call may have caused it.
+	stands := !slices.ContainsFunc(u.ops, func(op *operation) bool { return op.result.err == nil && op.seq == 0 })
+	u.answer(func(op *operation) bool {
+		op.lost = true
+		return stands && op.result.err != nil && !op.needsReceipt(receipt)
+	})
+}
+
+// apply runs the operations that the inbox has not carried out. It returns the change to the inbox.
 func (u *update) apply(row Row, in inbox, seq int64, readTook time.Duration) (p Post) {
 	s := u.store
-	in.apply(row)
 	// Its life covers a write and the next read with room to spare, yet a dead process's note soon expires.
 	life := min(time.Second+4*(readTook+time.Duration(s.attempt.Load())), maxNoteLife)
 	mine := note{From: s.id, Seq: seq, Read: row.Now, Until: row.Now.Add(life)}

@@ -2,15 +2,12 @@ package cas
 
 import (
 	"context"
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/guard/internal/record"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
@@ -37,7 +34,10 @@ type watch struct {
 	seen    guard.State
 	seenAt  time.Time
 	report  int64 // the number of the one that set seen
-	ahead   int   // the position of the first of owners in the queue, or -1
+	ahead   int   // the position of the first of owners in the queue, or else the length of the queue
+
+	idleUntil time.Time     // None of owners joins the queue before then, so polls are rare.
+	resumed   chan struct{} // It interrupts the pause between such polls.
 }
 
 type waiter struct {
@@ -46,6 +46,7 @@ type waiter struct {
 	asked    time.Time
 	due      time.Time // when it asks again by itself
 	coolDown bool
+	permits  int
 }
 
 // minPause limits a process to about 1,000 polls a second.
@@ -63,11 +64,15 @@ func (s *Store) follow(q guard.Request, res result, reports int64) (wake <-chan 
 	w := ws.names[q.Name]
 	if w == nil {
 		ctx, stop := context.WithCancel(s.life)
-		w = &watch{stop: stop, owners: map[string]*waiter{}, changed: now, ahead: res.position}
+		w = &watch{stop: stop, owners: map[string]*waiter{}, changed: now, ahead: max(res.position, 0), resumed: make(chan struct{}, 1)}
 		ws.names[q.Name] = w
 		go s.observe(ctx, q.Name, w)
 	}
-	one := &waiter{make(chan struct{}, 1), storekit.NewHolders(), now, now.Add(res.held.RetryIn), res.held.Rests}
+	if now.Before(w.idleUntil) && res.joinsIn == 0 {
+		signal(w.resumed)
+	}
+	w.idleUntil = now.Add(res.joinsIn)
+	one := &waiter{make(chan struct{}, 1), storekit.NewHolders(), now, now.Add(res.held.RetryIn), res.held.Rests, q.Places}
 	w.owners[q.Owner] = one
 	if left := res.held.RetryIn; left > 0 && left <= s.margin { // The waiter will not see this time; see hideMargin.
 		time.AfterFunc(left, one.notify)
@@ -109,6 +114,7 @@ func (s *Store) observe(ctx context.Context, name string, w *watch) {
 		}
 		select {
 		case <-time.After(max(pause, s.waiters.minPause())):
+		case <-w.resumed:
 		case <-ctx.Done():
 			return
 		}
@@ -121,65 +127,22 @@ func (s *Store) observe(ctx context.Context, name string, w *watch) {
 func (s *Store) pollPause(w *watch) time.Duration {
 	s.waiters.mu.Lock()
 	defer s.waiters.mu.Unlock()
+	longest := 2 * (maxPollPause + time.Duration(s.trip.Load()))
+	if idle := time.Until(w.idleUntil); idle > 0 {
+		return min(idle, longest)
+	}
 	quiet, limit := time.Since(w.changed)/4, maxPollPause
 	if w.ahead > 1 { // Its turn and slack last longer, even if all before it leave at once.
-		limit = 2 * (maxPollPause + time.Duration(s.trip.Load()))
+		limit = longest
 	}
 	return min(max(quiet, time.Duration(w.ahead)*max(quiet, w.pace/3, time.Millisecond)), limit)
 }
 
-// report notifies the waiters that a row concerns; it was read after sent. Without a record it
-// notifies all, so that their own requests show the outage.
-func (s *Store) report(name string, w *watch, row Row, sent time.Time) {
-	ws, now := &s.waiters, time.Now()
-	ws.mu.Lock()
-	defer ws.mu.Unlock()
-	if row.Record != nil {
-		row.Expire(row.Now)
-		ahead := slices.IndexFunc(row.Queue, func(q *record.Waiter) bool { return w.owners[q.Owner] != nil })
-		if row.Highest != w.seen.Mark || ahead != w.ahead {
-			w.changed, w.pace = now, now.Sub(w.changed)/time.Duration(max(w.ahead-ahead, 1))
-		}
-		w.seen, w.seenAt, w.report, w.ahead = row.Blocker(row.Now), now, ws.reports.Add(1), ahead
-		if len(row.Holders) > 0 {
-			s.reportHolder(w, sent)
-		}
-	}
-	for owner, one := range w.owners {
-		switch {
-		case row.Record == nil, s.poster == nil && w.concerns(one):
-			one.notify()
-		case s.poster == nil || sent.Before(one.asked):
-		case row.ShouldAsk(owner), w.seen.Rests && !one.coolDown,
-			row.Queue[row.Position(owner)].Until.Sub(row.Now) < one.due.Sub(now), // Its last request was not stored.
-			row.Position(owner) == 0 && len(decodeInbox(row).notes) > 0:          // A process may have posted its release and exited.
-			one.notify()
-		}
-	}
-	maps.DeleteFunc(w.owners, func(_ string, one *waiter) bool { return now.Sub(one.due) > forgetAfter })
-	ws.closeIfUnusedLocked(name, w)
-}
+func (w *waiter) notify() { signal(w.wake) }
 
-// reportHolder shows the waiters who has the name, unless their refusal may be newer than the read at sent.
-func (s *Store) reportHolder(w *watch, sent time.Time) {
-	holder := w.seen
-	s.hideMargin(&holder)
-	for _, one := range w.owners {
-		if !sent.Before(one.asked) {
-			one.holders.Report(holder)
-		}
-	}
-}
-
-// concerns reports whether the name will be free before a waiter without a queue asks again, or has
-// begun a cool-down.
-func (w *watch) concerns(one *waiter) bool {
-	return w.seen.RetryIn == 0 || w.seen.Rests != one.coolDown || w.seenAt.Add(w.seen.RetryIn+maxPollPause).Before(one.due)
-}
-
-func (w *waiter) notify() {
+func signal(c chan<- struct{}) {
 	select {
-	case w.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

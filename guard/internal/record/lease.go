@@ -23,7 +23,7 @@ func (r *Record) Acquire(q guard.Request, sent, now time.Time, limits Limits) (g
 	switch r.Expire(now); {
 	case q.Floor > micros(now.Add(maxFloor)):
 		return guard.Lease{}, fmt.Errorf("%w: floor %d is more than 1h ahead", guard.ErrInvalid, q.Floor)
-	case now.Before(r.Retired[q.Owner].Until):
+	case r.IsRetired(q.Owner, now):
 		return guard.Lease{}, &guard.LostError{Name: r.Name, Reason: guard.LostGone}
 	}
 	q.Label = q.Label[:min(len(q.Label), maxLabel)]
@@ -40,10 +40,10 @@ func (r *Record) Acquire(q guard.Request, sent, now time.Time, limits Limits) (g
 	case r.Value != "": // The waiters want to read it too.
 		r.dequeue(q.Owner)
 		r.notifyFirst()
-		return guard.Lease{}, r.refuse(now)
-	case limits.Refused > 0, len(r.Queue) > 0 && r.Queue[0].Owner != q.Owner, !r.admits(p.Permits):
+		return guard.Lease{}, r.Refusal(now)
+	case limits.Refused > 0, r.Blocks(q.Owner, p.Permits):
 		r.callFirst(now)
-		held := r.refuse(now)
+		held := r.Refusal(now)
 		if q.Queue {
 			r.enqueue(p, held, now, limits)
 		}
@@ -80,7 +80,8 @@ func (r *Record) grant(p Party, q guard.Request, now time.Time) *Holder {
 	return h
 }
 
-func (r *Record) refuse(now time.Time) *guard.HeldError {
+// Refusal describes what keeps a request out. Call Expire first.
+func (r *Record) Refusal(now time.Time) *guard.HeldError {
 	held := &guard.HeldError{State: r.Blocker(now)}
 	held.ServerTime = micros(now) //nolint:staticcheck // Older programs read it.
 	if held.Kept {
@@ -131,7 +132,7 @@ func (r *Record) Release(l guard.Lease, now time.Time) error {
 func (r *Record) Dismiss(owner string, now time.Time) {
 	r.remove(r.Holder(owner))
 	r.dequeue(owner)
-	if !now.Before(r.Retired[owner].Until) {
+	if !r.IsRetired(owner, now) {
 		r.retire(owner, Retired{Until: now.Add(retiredFor)})
 	}
 }
@@ -156,6 +157,11 @@ func (r *Record) remove(h *Holder) {
 	if at := slices.Index(r.Holders, h); at >= 0 {
 		r.Holders = slices.Delete(r.Holders, at, at+1)
 	}
+}
+
+// IsRetired reports whether the requests of owner are refused as late.
+func (r *Record) IsRetired(owner string, now time.Time) bool {
+	return now.Before(r.Retired[owner].Until)
 }
 
 func (r *Record) retire(owner string, t Retired) {

@@ -16,8 +16,19 @@ func (r *Record) Position(owner string) int {
 // only see the record. Call Expire first.
 func (r *Record) ShouldAsk(owner string) bool {
 	at := r.Position(owner)
-	// If the first waiter's turn has not begun, another request has to start it, since it may be dead.
-	return at < 0 || r.Value != "" || r.admits(r.Queue[0].Permits) && (at == 0 || !r.Queue[0].Called)
+	return at < 0 || r.Value != "" || r.TurnIsDue() || at == 0 && r.admits(r.Queue[0].Permits)
+}
+
+// Blocks reports whether holders, a cool-down or earlier waiters keep out an owner that holds nothing.
+// Call Expire first.
+func (r *Record) Blocks(owner string, permits int) bool {
+	return len(r.Queue) > 0 && r.Queue[0].Owner != owner || !r.admits(permits)
+}
+
+// TurnIsDue reports whether the name is available to the first waiter, whose turn has not begun. Any request
+// starts that turn, since the waiter may be dead. Call Expire first.
+func (r *Record) TurnIsDue() bool {
+	return len(r.Queue) > 0 && !r.Queue[0].Called && r.admits(r.Queue[0].Permits)
 }
 
 func (r *Record) enqueue(p Party, held *guard.HeldError, now time.Time, limits Limits) {

@@ -1,0 +1,55 @@
+package cas
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"time"
+)
+
+// The writes to a row take turns on the server, and each takes a commit. If every waiter has one on its way,
+// the first waiter cannot claim the name within its turn, and nobody is served. So a process pauses when it has
+// lost a write or found the queue full. Its waiters go on reading the name, and write only what cannot wait;
+// see yield.go. A grant ends the pause.
+
+const (
+	// usualPause is what each process in the crowd adds to the longest pause. Together they then try to join the
+	// queue about 80 times a second, however many they are.
+	usualPause = 25 * time.Millisecond
+
+	maxPause = 5 * time.Second
+)
+
+// writePause is a random time that grows with the crowd. Its length is taken from each new row, because a
+// burst of processes shows there only by degrees.
+type writePause struct {
+	began      time.Time
+	perProcess time.Duration
+	share      float64 // It is the random part of the longest pause, from 0 to 1.
+}
+
+// pauseAfterLoss returns what each process adds to the pause after a write that has spent that long on the
+// server. A quick write causes hardly any pause, and one on a saturated row causes more than usual.
+func pauseAfterLoss(onServer time.Duration) time.Duration {
+	return max(min(2*onServer, usualPause), onServer/8, 0)
+}
+
+// startPause replaces the pause of this process for a name.
+func (s *Store) startPause(name string, perProcess time.Duration) {
+	s.pauses.Put(name, writePause{time.Now(), perProcess, rand.Float64()}, maxPause)
+}
+
+// pauseLeft returns how much longer this process pauses for the name of row, or zero. A row without an inbox
+// has no pause, since a loser can only get its call applied by writing again.
+func (s *Store) pauseLeft(row Row) time.Duration {
+	p, recent := s.pauses.Get(row.Name)
+	if !recent || row.Inbox == nil {
+		return 0
+	}
+	longest := min(time.Duration(crowdSize(row))*p.perProcess, maxPause)
+	return max(time.Duration(p.share*float64(longest))-time.Since(p.began), 0)
+}
+
+// crowdSize estimates how many processes compete for row. Each recent writer has a line in its inbox.
+func crowdSize(row Row) int {
+	return max(bytes.Count(row.Inbox, []byte("\n")), len(row.Queue))
+}

@@ -1,0 +1,55 @@
+package cas
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// A refusal normally waits for the write that goes with it, so that a waiter has its position when it is
+// answered. On a busy row that can outlast the caller, who would take it for an outage. So an acquisition that
+// is overdue gets the refusal that a read has shown, and its write goes on in the background.
+
+// overdueAfter is the time after which a Guard takes silence for an outage.
+const overdueAfter = 250 * time.Millisecond
+
+// patience returns when an acquisition is overdue. Half of its time is left for a read of its own.
+func (s *Store) patience(ctx context.Context) time.Duration {
+	patience := overdueAfter + 4*time.Duration(s.trip.Load())
+	if deadline, limited := ctx.Deadline(); limited {
+		return min(patience, time.Until(deadline)/2)
+	}
+	return patience
+}
+
+// preview reads for an acquisition that has no refusal yet, since it may be queued behind a slow write.
+func (s *Store) preview(name string, c call, refusals chan<- result) {
+	row := s.poll(name)
+	if row.Record != nil {
+		decodeInbox(row).apply(row)
+		offer(refusals, c.apply(row.Record, row.Now))
+	}
+}
+
+// offerRefusals precedes a write. A refusal may rest on a grant of the same write, which may never be stored.
+func (u *update) offerRefusals() {
+	if slices.ContainsFunc(u.ops, (*operation).isClaim) {
+		return
+	}
+	for _, op := range u.ops {
+		offer(op.refusals, op.result)
+	}
+}
+
+// offer passes res on if it is the first refusal. It sends a copy, which the caller may change.
+func offer(refusals chan<- result, res result) {
+	if res.held == nil || refusals == nil {
+		return
+	}
+	res.held = new(*res.held)
+	res.err = res.held
+	select {
+	case refusals <- res:
+	default:
+	}
+}

@@ -1,0 +1,130 @@
+package cas
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/holdfast-go/holdfast/guard/internal/record"
+)
+
+// This file answers the calls of waiters from a read where it can, so that they leave the row to the writes
+// that grant, renew and release. It only omits writes. A position and a turn last as long as package record
+// says, so a killed waiter costs no more, and releases that write more often can share the row.
+
+// drawRefreshMargin returns how long before its end a process refreshes a position. The positions behind one
+// lease end together, so the margin is random. It is below the shortest life of a position, which is 2 s.
+func drawRefreshMargin() time.Duration {
+	const least = 750 * time.Millisecond // It leaves time for three polls.
+	return least + rand.N(least)
+}
+
+// needsRefresh reports whether owner has a position in row that is about to end.
+func (s *Store) needsRefresh(row Row, owner string) bool {
+	at := row.Position(owner)
+	return at >= 0 && row.Queue[at].Until.Sub(row.Now) < s.refreshMargin+row.Queue[at].Slack
+}
+
+// competition is what one read shows of the other processes that want a name.
+type competition struct {
+	row      Row // Its notes are applied.
+	hasNotes bool
+	pause    time.Duration // This much is left of the pause of this process.
+}
+
+// yield applies the notes of in to row, and answers the operations that need no write.
+func (u *update) yield(row Row, in inbox) {
+	s := u.store
+	for _, op := range u.ops {
+		op.cannotYield = s.isWriteNeeded(op, row, in)
+	}
+	c := competition{row: row, hasNotes: len(in.notes) > 0, pause: s.pauseLeft(row)}
+	in.apply(row)
+	hasOrphanedNote := slices.ContainsFunc(in.notes, func(n note) bool { return !row.Now.Before(n.Until) })
+	startsTurn := row.TurnIsDue() && !c.leavesRowToOthers()
+	if hasOrphanedNote || startsTurn { // The process that would write this may be dead.
+		return
+	}
+	mayLeaveQuietly := c.pause > 0 && s.isSettled(u.name, in.receipts[s.id].Seq)
+	u.answer(func(op *operation) bool {
+		switch {
+		case op.cannotYield:
+			return false
+		case op.isAbandonment():
+			op.result = result{}
+			return mayLeaveQuietly && row.Holder(op.Owner) == nil && row.Position(op.Owner) < 0
+		}
+		return op.Verb == verbAcquire && c.keepsOut(op) && u.refuseFromRead(op, c)
+	})
+}
+
+// isWriteNeeded reports whether op has to write because of what is stored in row. A note does not
+// replace that write, since perhaps nobody else applies it in time.
+func (s *Store) isWriteNeeded(op *operation, row Row, in inbox) bool {
+	if op.isAbandonment() { // Others wait for this owner.
+		return row.Holder(op.Owner) != nil || row.Position(op.Owner) == 0
+	}
+	return op.needsReceipt(in.receipts[s.id].Seq) || s.needsRefresh(row, op.Owner)
+}
+
+// leavesRowToOthers reports whether this process pauses while others are writing.
+func (c competition) leavesRowToOthers() bool { return c.pause > 0 && c.hasNotes }
+
+// keepsOut reports whether the acquisition op is to be refused. A waiter for an exclusive lock does not race
+// for a free name while it leaves the row to others. A Try always does, since a refusal would skip its work.
+func (c competition) keepsOut(op *operation) bool {
+	row := c.row
+	if row.Holder(op.Owner) != nil || row.IsRetired(op.Owner, row.Now) {
+		return false
+	}
+	wouldRace := op.Queue && op.Permits == 0 && len(row.Queue) == 0
+	return row.Blocks(op.Owner, op.Permits) || wouldRace && c.leavesRowToOthers()
+}
+
+// refuseFromRead sets the refusal of op and reports true, unless op has a reason to write.
+func (u *update) refuseFromRead(op *operation, c competition) bool {
+	row := c.row
+	res, isFull := result{position: row.Position(op.Owner)}, len(row.Queue) >= maxWaiters
+	switch {
+	case res.position >= 0:
+		appliesNotes := res.position == 0 && c.hasNotes
+		leavesWithValue := row.Value != ""
+		if appliesNotes || leavesWithValue {
+			return false
+		}
+	case c.pause > 0:
+		if op.Queue && !isFull {
+			res.position, res.joinsIn = len(row.Queue), c.pause
+		}
+	case op.Queue && isFull: // Otherwise all who are outside would write whenever a position becomes free.
+		u.store.startPause(u.name, usualPause)
+	default:
+		return false
+	}
+	res.held = row.Refusal(row.Now)
+	if res.position >= 0 && res.held.RetryIn == 0 {
+		res.held.RetryIn = record.Turn
+	}
+	res.err = res.held
+	op.result = res
+	return true
+}
+
+// noteUnsettled records an attempt that may still grant the name: its write has failed, or has posted a claim.
+func (s *Store) noteUnsettled(name string, seq int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	latest, _ := s.unsettled.Get(name)
+	s.unsettled.Put(name, max(latest, seq), maxNoteLife)
+}
+
+// isSettled reports whether no earlier attempt of this process can still grant the name: the calling worker
+// is the only one, and the receipt with that number voids the notes. An abandonment then has nothing to defeat.
+func (s *Store) isSettled(name string, receipt int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.batches[name]
+	isOnlyWorker := b != nil && b.workers == 1
+	seq, recent := s.unsettled.Get(name)
+	return isOnlyWorker && (!recent || seq <= receipt)
+}
