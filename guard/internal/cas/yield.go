@@ -15,7 +15,7 @@ import (
 // drawRefreshMargin returns how long before its end a process refreshes a position. The positions behind one
 // lease end together, so the margin is random. It is below the shortest life of a position, which is 2 s.
 func drawRefreshMargin() time.Duration {
-	const least = 750 * time.Millisecond // It leaves time for three polls.
+	const least = 2*maxPollPause + record.Turn // After a poll, the write has as much time as a claim.
 	return least + rand.N(least)
 }
 
