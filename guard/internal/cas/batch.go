@@ -33,7 +33,9 @@ type operation struct {
 	seq    int64       // of the last note that has to succeed for it
 	posted time.Time   // the store's time at the read before that note
 
-	cannotYield bool // The latest read has shown that it has to write; see yield.go.
+	// These describe the row of the latest read, before its notes are applied; see yield.go.
+	cannotYield bool
+	isQueued    bool
 }
 
 // isTry reports whether it asks for an exclusive lock without joining a queue.

@@ -36,7 +36,7 @@ type competition struct {
 func (u *update) yield(row Row, in inbox) {
 	s := u.store
 	for _, op := range u.ops {
-		op.cannotYield = s.isWriteNeeded(op, row, in)
+		op.cannotYield, op.isQueued = s.isWriteNeeded(op, row, in), row.Position(op.Owner) >= 0
 	}
 	c := competition{row: row, hasNotes: len(in.notes) > 0, pause: s.pauseLeft(row)}
 	in.apply(row)
@@ -87,9 +87,10 @@ func (u *update) refuseFromRead(op *operation, c competition) bool {
 	res, isFull := result{position: row.Position(op.Owner)}, len(row.Queue) >= maxWaiters
 	switch {
 	case res.position >= 0:
-		appliesNotes := res.position == 0 && c.hasNotes
+		appliesAllNotes := res.position == 0 && c.hasNotes
+		appliesOwnNote := !op.isQueued && c.pause == 0
 		leavesWithValue := row.Value != ""
-		if appliesNotes || leavesWithValue {
+		if appliesAllNotes || appliesOwnNote || leavesWithValue {
 			return false
 		}
 	case c.pause > 0:

@@ -45,17 +45,19 @@ func serveOnce(tb testing.TB, dsn, name string, processes int) time.Duration {
 	return time.Since(began)
 }
 
-// rateInALoop returns the grants per second of processes that take one name without a pause. The time
-// includes their start.
+// rateInALoop returns the grants per second of processes that take one name without a pause. It begins to
+// count once they have connected, since serveOnce measures the start.
 func rateInALoop(tb testing.TB, dsn, name string, processes int) float64 {
 	tb.Helper()
-	const length = 10 * time.Second
-	ctx, cancel := context.WithTimeout(tb.Context(), length)
+	const warmUp, length = 2 * time.Second, 10 * time.Second
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(tb.Context(), warmUp+length)
 	defer cancel()
 	var grants atomic.Int64
 	together(tb, dsn, processes, func(g *guard.Guard) {
 		for ctx.Err() == nil {
-			if guard.Do(ctx, g.Name(name), nothing) == nil {
+			err := guard.Do(ctx, g.Name(name), nothing)
+			if err == nil && time.Since(began) > warmUp {
 				grants.Add(1)
 			}
 		}
