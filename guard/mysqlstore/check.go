@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/advice"
 )
 
-const settingsQuery = `SELECT VERSION(), @@innodb_flush_log_at_trx_commit, @@log_bin, @@sync_binlog, CONCAT(
+const settingsQuery = `SELECT VERSION(), @@innodb_flush_log_at_trx_commit, @@log_bin, @@sync_binlog, @@binlog_format, CONCAT(
 	(SELECT engine FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'holdfast'), ' with names as ',
 	(SELECT data_type FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = 'holdfast' AND column_name = 'name')),
 	` + hasInbox + ` LIMIT 1`
@@ -24,7 +24,7 @@ const writersQuery = `SHOW GLOBAL VARIABLES WHERE Variable_name = 'wsrep_on' AND
 func (s *Store) Check(ctx context.Context) error { return s.Diagnose(ctx).Err() }
 
 // Diagnose implements [guard.Checker]. It warns of a table that needs [Migrate], of settings under which a crash
-// can lose a grant, and of a cluster in which several servers accept writes.
+// can lose a grant, of binlog_format=STATEMENT, and of a cluster in which several servers accept writes.
 func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	found := probe.Run(ctx, s, probe.Options{Shared: true})
 	if found.Err() != nil {
@@ -32,10 +32,12 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	}
 	ctx, cancel := context.WithTimeout(ctx, storekit.CallLimit)
 	defer cancel()
-	var version, layout string
+	var version, binlogFormat, layout string
 	var flush, binlog, syncBinlog int
 	var migrated bool
-	err := s.table.query(ctx, settingsQuery, func(r *sql.Rows) error { return r.Scan(&version, &flush, &binlog, &syncBinlog, &layout, &migrated) })
+	err := s.table.query(ctx, settingsQuery, func(r *sql.Rows) error {
+		return r.Scan(&version, &flush, &binlog, &syncBinlog, &binlogFormat, &layout, &migrated)
+	})
 	if err != nil {
 		return append(found, guard.Finding{Topic: "rights", Text: "the settings cannot be read", Advice: err.Error()})
 	}
@@ -58,6 +60,13 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 		found = append(found, guard.Finding{Topic: "rights", Text: "idle rows cannot be deleted", Advice: err.Error()})
 	}
 	found = append(found, guard.Finding{Topic: "version", Text: version}, schema, durable, replicas)
+	if binlog == 1 && binlogFormat == "STATEMENT" {
+		found = append(found, guard.Finding{
+			Topic:  "replicas",
+			Text:   "binlog_format is STATEMENT",
+			Advice: "set it to ROW or MIXED, or the server logs the store's updates as unsafe and a replica may apply them differently",
+		})
+	}
 	return append(found, s.writers(ctx)...)
 }
 

@@ -42,7 +42,7 @@ type operation struct {
 func (op *operation) isTry() bool { return op.Verb == verbAcquire && !op.Queue && op.Permits == 0 }
 
 // isClaim reports whether it is an acquisition that the latest attempt would grant.
-func (op *operation) isClaim() bool { return op.Verb == verbAcquire && op.result.err == nil }
+func (op *operation) isClaim() bool { return op.isAcquisition() && op.result.err == nil }
 
 // needsReceipt reports whether it has posted a note that the receipt with that number does not void. Only a
 // receipt proves that the note cannot grant the name after a refusal. A waiter needs no such proof, because it
@@ -105,7 +105,7 @@ func (s *Store) do(ctx context.Context, name string, op *operation) result {
 	var overdue <-chan time.Time
 	var refusals <-chan result // It is nil until op is overdue.
 	asked := op.call           // The worker changes the original.
-	if op.Verb == verbAcquire && s.poster != nil {
+	if op.isAcquisition() && s.poster != nil {
 		op.refusals, overdue = make(chan result, 1), time.After(s.patience(ctx))
 	}
 	s.mu.Lock()

@@ -51,6 +51,8 @@ type result struct {
 	mayBeGranted bool          // A write or a note of the refused acquisition may still take the name.
 }
 
+func (c *call) isAcquisition() bool { return c.Verb == verbAcquire }
+
 // isAbandonment reports whether the call withdraws an owner that has no lease to its knowledge.
 func (c *call) isAbandonment() bool { return c.Verb == verbRelease && c.Token == 0 }
 

@@ -180,7 +180,15 @@ func (o *occupancy) enter(ctx context.Context, t *testing.T, permits int) {
 }
 
 func TestABadNetworkLetsNoSecondHolderInAndLeavesTheNameFree(t *testing.T) {
+	for _, writeTime := range []time.Duration{0, 40 * time.Millisecond} {
+		t.Run(writeTime.String(), func(t *testing.T) { playOnABadNetwork(t, writeTime) })
+	}
+}
+
+func playOnABadNetwork(t *testing.T, writeTime time.Duration) {
+	t.Helper()
 	onTable(t, func(f fleet) {
+		f.table.slowDown(writeTime)
 		random, o := seeded.New(), occupancy{permits: map[context.Context]int{}}
 		ctx, stop := context.WithTimeout(f.Context(), 3*time.Minute)
 		defer stop()

@@ -25,6 +25,7 @@ import (
 //     statements that wait for the row, which stalls a large crowd for seconds.
 //   - The first attempt of a Try is not posted, nor one with a value of 4 KiB or more. If the time of a Try
 //     ends during a race, it is refused if another process has held the name since it began.
+//   - Waiters avoid writes that would only keep the row busy; see yield.go and pause.go.
 
 // maxNoteLife bounds the life of a note. A receipt lasts that long, so it outlives all that it voids.
 const maxNoteLife = storekit.CallLimit

@@ -3,6 +3,7 @@ package cas
 import (
 	"bytes"
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -16,7 +17,11 @@ const (
 	// queue about 80 times a second, however many they are.
 	usualPause = 25 * time.Millisecond
 
-	maxPause = 5 * time.Second
+	// giveUpFactor lengthens the pause after a waiter has given up. Callers with short waits otherwise fill the
+	// time of the row by joining and leaving the queue. It was chosen in the model, with writes of 5 and 10 ms.
+	giveUpFactor = 4
+
+	maxPause = 10 * time.Second
 )
 
 // writePause is a random time that grows with the crowd. Its length is taken from each new row, because a
@@ -27,10 +32,17 @@ type writePause struct {
 	share      float64 // It is the random part of the longest pause, from 0 to 1.
 }
 
-// pauseAfterLoss returns what each process adds to the pause after a write that has spent that long on the
-// server. A quick write causes hardly any pause, and one on a saturated row causes more than usual.
-func pauseAfterLoss(onServer time.Duration) time.Duration {
-	return max(min(2*onServer, usualPause), onServer/8, 0)
+// pauseAfterLoss follows a write that has spent that long on the server and lost. A quick write causes hardly
+// any pause, and one on a saturated row causes more than usual. The calls of holders cause none.
+func (u *update) pauseAfterLoss(onServer time.Duration) {
+	perProcess := max(min(2*onServer, usualPause), onServer/8, 0)
+	switch {
+	case u.store.poster == nil:
+	case slices.ContainsFunc(u.ops, (*operation).isAbandonment):
+		u.store.startPause(u.name, giveUpFactor*perProcess)
+	case slices.ContainsFunc(u.ops, (*operation).isAcquisition):
+		u.store.startPause(u.name, perProcess)
+	}
 }
 
 // startPause replaces the pause of this process for a name.

@@ -95,10 +95,7 @@ func (u *update) attempt() (err error) {
 // lose follows a write that has lost its race, after about that time on the server. It answers the refusals
 // that stand, since a Guard takes a wait without a refusal for an outage.
 func (u *update) lose(receipt int64, onServer time.Duration) {
-	hasWaiter := slices.ContainsFunc(u.ops, func(op *operation) bool { return op.Verb == verbAcquire || op.isAbandonment() })
-	if hasWaiter && u.store.poster != nil {
-		u.store.startPause(u.name, pauseAfterLoss(onServer))
-	}
+	u.pauseAfterLoss(onServer)
 	// A refusal stands unless an unposted call may have caused it.
 	stands := !slices.ContainsFunc(u.ops, func(op *operation) bool { return op.result.err == nil && op.seq == 0 })
 	u.answer(func(op *operation) bool {

@@ -39,9 +39,10 @@ func (u *update) yield(row Row, in inbox) {
 		op.cannotYield, op.isQueued = s.isWriteNeeded(op, row, in), row.Position(op.Owner) >= 0
 	}
 	c := competition{row: row, hasNotes: len(in.notes) > 0, pause: s.pauseLeft(row)}
+	wasTurnDue := row.TurnIsDue() // A note may start that turn, but only in this copy of the record.
 	in.apply(row)
 	hasOrphanedNote := slices.ContainsFunc(in.notes, func(n note) bool { return !row.Now.Before(n.Until) })
-	startsTurn := row.TurnIsDue() && !c.leavesRowToOthers()
+	startsTurn := (wasTurnDue || row.TurnIsDue()) && !c.leavesRowToOthers()
 	if hasOrphanedNote || startsTurn { // The process that would write this may be dead.
 		return
 	}
@@ -54,7 +55,7 @@ func (u *update) yield(row Row, in inbox) {
 			op.result = result{}
 			return mayLeaveQuietly && row.Holder(op.Owner) == nil && row.Position(op.Owner) < 0
 		}
-		return op.Verb == verbAcquire && c.keepsOut(op) && u.refuseFromRead(op, c)
+		return op.isAcquisition() && c.keepsOut(op) && u.refuseFromRead(op, c)
 	})
 }
 

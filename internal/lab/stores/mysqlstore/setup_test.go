@@ -160,6 +160,24 @@ func TestAMissingTableOrRightNamesTheRemedy(t *testing.T) {
 	})
 }
 
+// The format of the store's own session counts, so a DSN can correct that of the server.
+func TestDiagnoseWarnsOfABinaryLogOfStatements(t *testing.T) {
+	t.Parallel()
+	onBoth(t, func(t *testing.T, d database) {
+		assert.Contains(t, advice(t, open(t, d.dsn+"?binlog_format=STATEMENT"))["replicas"], "ROW or MIXED")
+		for _, format := range []string{"ROW", "MIXED"} {
+			assert.Empty(t, advice(t, open(t, d.dsn+"?binlog_format="+format))["replicas"], format)
+		}
+	})
+}
+
+func TestDiagnoseIgnoresTheFormatOfABinaryLogThatIsOff(t *testing.T) {
+	t.Parallel()
+	server := mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync, "--binlog-format=STATEMENT")
+	d := database{name: "unlogged"}.createOn(t, server)
+	assert.Empty(t, advice(t, open(t, d.dsn))["replicas"])
+}
+
 func TestDiagnoseFindsWeakDurabilityAndAnAlteredTable(t *testing.T) {
 	onBoth(t, func(t *testing.T, d database) {
 		s := open(t, d.dsn)

@@ -1,0 +1,197 @@
+package cas_test
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
+)
+
+// nearby is the round trip of the processes in these tests, whose writes take much longer.
+const nearby = time.Millisecond
+
+// together starts n nearby processes, and runs caller in all of them at once.
+func (f fleet) together(n int, caller func(process), opts ...guard.Option) {
+	var all sync.WaitGroup
+	for i := range n {
+		p := f.start(nearby+time.Duration(i)*nearby/time.Duration(2*n), opts...) // No two requests arrive at once.
+		all.Go(func() { caller(p) })
+	}
+	all.Wait()
+}
+
+// serveOnce lets n processes take one lock once, and requires that all get it within limit.
+func (f fleet) serveOnce(n int, limit time.Duration) {
+	began := time.Now()
+	ctx, stop := context.WithTimeout(f.Context(), limit)
+	defer stop()
+	var served atomic.Int64
+	f.together(n, func(p process) {
+		if guard.Do(ctx, p.Name("x"), nothing) == nil {
+			served.Add(1)
+		}
+	})
+	_, writes := f.table.count()
+	f.Logf("%d of %d processes were served in %v, with %d writes", served.Load(), n, time.Since(began), writes)
+	require.EqualValues(f, n, served.Load())
+}
+
+// grantsInALoop lets n processes call without a pause, and counts the grants in the second half of length.
+func (f fleet) grantsInALoop(n int, length time.Duration, opts ...guard.Option) int64 {
+	began := time.Now()
+	ctx, stop := context.WithTimeout(f.Context(), length)
+	defer stop()
+	var grants atomic.Int64
+	f.together(n, func(p process) {
+		for ctx.Err() == nil {
+			err := guard.Do(ctx, p.Name("x"), nothing)
+			if err == nil && time.Since(began) > length/2 {
+				grants.Add(1)
+			}
+		}
+	}, opts...)
+	return grants.Load()
+}
+
+// Each waiter used to have a write on its way all the time, so no claim arrived within its turn.
+func TestAHundredProcessesThatWantALockOnceAreAllServed(t *testing.T) {
+	for writeTime, limit := range map[time.Duration]time.Duration{5 * time.Millisecond: 7 * time.Second, 10 * time.Millisecond: 15 * time.Second} {
+		t.Run(writeTime.String(), func(t *testing.T) {
+			onTable(t, func(f fleet) {
+				f.table.slowDown(writeTime)
+				f.serveOnce(100, limit)
+			})
+		})
+	}
+}
+
+func TestAThousandProcessesThatWantALockOnceAreAllServed(t *testing.T) {
+	tier.ReleaseOnly(t, "it takes a minute")
+	onTable(t, func(f fleet) {
+		f.table.slowDown(5 * time.Millisecond)
+		f.serveOnce(1000, 2*time.Minute)
+	})
+}
+
+func TestAHundredProcessesInALoopReachHalfTheRateOfTen(t *testing.T) {
+	grants := map[int]int64{}
+	for _, processes := range []int{10, 100} {
+		onTable(t, func(f fleet) {
+			f.table.slowDown(5 * time.Millisecond)
+			grants[processes] = f.grantsInALoop(processes, 8*time.Second)
+		})
+	}
+	assert.Greater(t, grants[10], int64(130))
+	assert.Greater(t, grants[100], grants[10]/2)
+}
+
+// The queue is longer than their wait, so most callers join it only to leave again.
+func TestACrowdWithShortWaitsStillGetsWorkDone(t *testing.T) {
+	onTable(t, func(f fleet) {
+		f.table.slowDown(5 * time.Millisecond)
+		assert.Greater(f, f.grantsInALoop(100, 12*time.Second, guard.Wait(500*time.Millisecond)), int64(40))
+	})
+}
+
+func TestAWaiterWithAPositionWritesOnlyToRefreshIt(t *testing.T) {
+	onTable(t, func(f fleet) {
+		holder, waiter, r := f.start(nearby).store, f.start(nearby).store, request("x")
+		l := acquire(f.T, holder, request("x"))
+		r.Queue = true
+		writesOfARequest := func() int {
+			_, before := f.table.count()
+			_, err := waiter.Acquire(f.Context(), r)
+			require.ErrorIs(f, err, guard.ErrHeld)
+			_, after := f.table.count()
+			return after - before
+		}
+		assert.Equal(f, 1, writesOfARequest(), "it joins the queue")
+		time.Sleep(l.TTL / 2)
+		must(holder.Renew(f.Context(), l))
+		assert.Zero(f, writesOfARequest())
+		time.Sleep(l.TTL/2 + 1600*time.Millisecond)
+		assert.Equal(f, 1, writesOfARequest(), "its position would end in 400 ms")
+	})
+}
+
+// Their positions end together, a little after each lease that they have seen.
+func TestAFullQueueKeepsItsOrderAndItsHolderDuringALongHold(t *testing.T) {
+	onTable(t, func(f fleet) {
+		f.table.slowDown(10 * time.Millisecond)
+		assertServedInOrder(f, f.start(nearby, guard.TTL(3*time.Second)), 64, 5*nearby, 10*time.Second)
+	})
+}
+
+func TestACrowdThatGivesUpTogetherLeavesTheNameFree(t *testing.T) {
+	onTable(t, func(f fleet) {
+		f.table.slowDown(5 * time.Millisecond)
+		holder := f.start(nearby)
+		l := must(guard.Acquire(f.Context(), holder.Name("x")))
+		f.together(100, func(p process) {
+			assert.ErrorIs(f, guard.Do(f.Context(), p.Name("x").Wait(5*time.Second), nothing), guard.ErrHeld)
+			assert.NoError(f, p.Close(f.Context()))
+			assert.NoError(f, p.store.Close())
+		})
+		require.NoError(f, l.Release())
+		ran, err := guard.Try(f.Context(), holder.Name("x"), nothing)
+		require.NoError(f, err)
+		assert.True(f, ran)
+	})
+}
+
+// The limits are the delays from before waiters avoided writes, rounded up by at most 3 %.
+func TestKilledWaitersCostATurnEachUntilTheirPositionsEnd(t *testing.T) {
+	for _, c := range []struct {
+		killed, living int
+		ttl, limit     time.Duration
+	}{
+		{killed: 1, living: 1, ttl: 30 * time.Second, limit: 345 * time.Millisecond},
+		{killed: 10, living: 1, ttl: 30 * time.Second, limit: 4100 * time.Millisecond},
+		{killed: 10, living: 30, ttl: 30 * time.Second, limit: 3300 * time.Millisecond},
+		{killed: 64, living: 1, ttl: 30 * time.Second, limit: 26700 * time.Millisecond}, // It finds the queue full.
+		{killed: 40, living: 1, ttl: 2 * time.Second, limit: 2950 * time.Millisecond},   // Their positions end first.
+	} {
+		t.Run(fmt.Sprintf("%d killed, %d living, TTL %v", c.killed, c.living, c.ttl), func(t *testing.T) {
+			onTable(t, func(f fleet) {
+				f.table.slowDown(2 * time.Millisecond)
+				l := must(guard.Acquire(f.Context(), f.start(nearby, guard.TTL(c.ttl)).Name("x")))
+				f.leaveKilledWaiters(c.killed)
+				entered := make(chan time.Time, c.living)
+				var living sync.WaitGroup
+				for _, p := range f.crowd(c.living, nearby) {
+					living.Go(func() {
+						assert.NoError(f, guard.Do(f.Context(), p.Name("x"), func(context.Context) error { entered <- time.Now(); return nil }))
+					})
+					time.Sleep(13 * time.Millisecond)
+				}
+				time.Sleep(time.Second)
+				require.NoError(f, l.Release())
+				free := time.Now()
+				living.Wait()
+				delay := (<-entered).Sub(free)
+				f.Log("the first living waiter entered after", delay)
+				assert.Less(f, delay, c.limit)
+			})
+		})
+	}
+}
+
+// leaveKilledWaiters adds n waiters to the queue of "x", whose process then ends without a release.
+func (f fleet) leaveKilledWaiters(n int) {
+	store := f.start(nearby).store
+	for range n {
+		r := request("x")
+		r.Queue = true
+		_, err := store.Acquire(f.Context(), r)
+		require.ErrorIs(f, err, guard.ErrHeld)
+	}
+	require.NoError(f, store.Close())
+}
