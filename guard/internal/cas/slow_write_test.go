@@ -105,6 +105,7 @@ func TestAnEarlyRefusalLeavesNoLeaseBehind(t *testing.T) {
 		calls.Go(func() { assert.NoError(f, guard.Do(f.Context(), writer.Name("x"), nothing)) })
 		require.ErrorIs(f, guard.Do(f.Context(), reader.Name("x").Wait(0), nothing), guard.ErrHeld)
 		calls.Wait()
+		_, _ = guard.Try(f.Context(), writer.Name("x"), nothing) // It applies the claim before that expires.
 		f.requireFreeSoon()
 	})
 }
