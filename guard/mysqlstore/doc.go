@@ -9,9 +9,9 @@
 // # Requests
 //
 // A request reads the row, and writes it if its version is unchanged. Otherwise it goes to the row's inbox,
-// and the next writer applies it. The inbox takes 16 requests, or 32 from holders, and others try again. A
-// free lock costs three statements, a new name five, and a renewal two. The time zone of the connections
-// does not matter, nor does any character set that extends ASCII. Each connection sets its own
+// and the next writer applies it. The inbox takes 16 requests, or 32 from holders, and others try again,
+// waiters after a pause. A free lock costs three statements, a new name five, and a renewal two. The time zone
+// of the connections does not matter, nor does any character set that extends ASCII. Each connection sets its own
 // lock_wait_timeout and innodb_lock_wait_timeout to 4 s. At the server's limit of connections the store
 // shares those that it has.
 //

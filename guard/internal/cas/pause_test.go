@@ -75,14 +75,19 @@ func whilePausing(t *testing.T, test func(pausing)) {
 	}
 }
 
-// loseAsWaiter makes a request that waits, and whose first write is lost without a note.
-func (p pausing) loseAsWaiter() guard.Request {
+// wait makes one request that would wait for "x", and requires a refusal.
+func (p pausing) wait(store *cas.Store) guard.Request {
 	r := request("x")
 	r.Queue = true
-	p.backend.loses.Store(true)
-	_, err := p.store.Acquire(p.Context(), r)
+	_, err := store.Acquire(p.Context(), r)
 	require.ErrorIs(p, err, guard.ErrHeld)
 	return r
+}
+
+// loseAsWaiter is like wait, but the first write is lost and leaves no note.
+func (p pausing) loseAsWaiter() guard.Request {
+	p.backend.loses.Store(true)
+	return p.wait(p.store)
 }
 
 func TestAPauseDoesNotKeepAWaiterFromAFreeName(t *testing.T) {
@@ -99,12 +104,8 @@ func TestAPauseDoesNotKeepAWaiterFromAFreeName(t *testing.T) {
 func TestAPauseDoesNotKeepAWaiterFromPassingAKilledOne(t *testing.T) {
 	whilePausing(t, func(p pausing) {
 		l := acquire(p.T, p.rival, request("x"))
-		for range 2 {
-			killed := request("x")
-			killed.Queue = true
-			_, err := p.rival.Acquire(p.Context(), killed)
-			require.ErrorIs(p, err, guard.ErrHeld)
-		}
+		p.wait(p.rival)
+		p.wait(p.rival)
 		p.backend.loses.Store(true)
 		time.AfterFunc(time.Second, func() { assert.NoError(p, p.rival.Release(p.Context(), l)) })
 		began := time.Now()
@@ -128,16 +129,48 @@ func TestAWaiterJoinsTheQueueAfterItsPause(t *testing.T) {
 	})
 }
 
-// Another process has posted that it leaves the queue, so the row is being written.
+// freeWhileOthersWrite makes the process pause, and leaves the name free with a note of another process.
+func (p pausing) freeWhileOthersWrite() {
+	l := acquire(p.T, p.rival, request("x"))
+	p.loseAsWaiter()
+	require.NoError(p, p.rival.Release(p.Context(), l))
+	p.addToInbox([]byte(`{"from":"P","seq":1,"until":"2001-01-01T00:00:00Z","calls":[{"verb":"release","owner":"gone"}]}` + "\n"))
+}
+
+// On a saturated row a claim takes so long that the whole crowd would add its own meanwhile.
+func TestAPausedWaiterDoesNotRaceForAFreeNameWhileOthersWrite(t *testing.T) {
+	whilePausing(t, func(p pausing) {
+		p.freeWhileOthersWrite()
+		_, before := p.count()
+		p.wait(p.store)
+		_, after := p.count()
+		assert.Equal(p, before, after)
+	})
+}
+
 func TestAPauseSkipsNoTryOfAFreeName(t *testing.T) {
 	whilePausing(t, func(p pausing) {
-		l := acquire(p.T, p.rival, request("x"))
-		p.loseAsWaiter()
-		require.NoError(p, p.rival.Release(p.Context(), l))
-		p.addToInbox([]byte(`{"from":"P","seq":1,"until":"2001-01-01T00:00:00Z","calls":[{"verb":"release","owner":"gone"}]}` + "\n"))
+		p.freeWhileOthersWrite()
 		ran, err := guard.Try(p.Context(), lockOn(p.T, p.store), nothing)
 		require.NoError(p, err)
 		assert.True(p, ran)
+	})
+}
+
+// Otherwise all who are outside the queue would write whenever a position becomes free.
+func TestAWaiterThatFindsTheQueueFullPauses(t *testing.T) {
+	whilePausing(t, func(p pausing) {
+		acquire(p.T, p.rival, request("x"))
+		var last guard.Request
+		for range 64 {
+			last = p.wait(p.rival)
+		}
+		p.wait(p.store)
+		require.NoError(p, p.rival.Release(p.Context(), guard.Lease{Request: last}))
+		_, before := p.count()
+		p.wait(p.store)
+		_, after := p.count()
+		assert.Equal(p, before, after)
 	})
 }
 

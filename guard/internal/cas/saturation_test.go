@@ -44,16 +44,18 @@ func (f fleet) serveOnce(n int, limit time.Duration) {
 	require.EqualValues(f, n, served.Load())
 }
 
-// grantsInALoop lets n processes call without a pause, and counts the grants in the second half of length.
-func (f fleet) grantsInALoop(n int, length time.Duration, opts ...guard.Option) int64 {
+// grantsInALoop lets n processes call again and again, and counts the grants in the second half of length.
+func (f fleet) grantsInALoop(n int, hold, length time.Duration, opts ...guard.Option) int64 {
 	began := time.Now()
 	ctx, stop := context.WithTimeout(f.Context(), length)
 	defer stop()
 	var grants atomic.Int64
 	f.together(n, func(p process) {
 		for ctx.Err() == nil {
-			err := guard.Do(ctx, p.Name("x"), nothing)
-			if err == nil && time.Since(began) > length/2 {
+			err := guard.Do(ctx, p.Name("x"), func(ctx context.Context) error { return pause(ctx, hold) })
+			if err != nil {
+				time.Sleep(50 * time.Millisecond)
+			} else if time.Since(began) > length/2 {
 				grants.Add(1)
 			}
 		}
@@ -86,7 +88,7 @@ func TestAHundredProcessesInALoopReachHalfTheRateOfTen(t *testing.T) {
 	for _, processes := range []int{10, 100} {
 		onTable(t, func(f fleet) {
 			f.table.slowDown(5 * time.Millisecond)
-			grants[processes] = f.grantsInALoop(processes, 8*time.Second)
+			grants[processes] = f.grantsInALoop(processes, 0, 8*time.Second)
 		})
 	}
 	assert.Greater(t, grants[10], int64(130))
@@ -96,8 +98,9 @@ func TestAHundredProcessesInALoopReachHalfTheRateOfTen(t *testing.T) {
 // The queue is longer than their wait, so most callers join it only to leave again.
 func TestACrowdWithShortWaitsStillGetsWorkDone(t *testing.T) {
 	onTable(t, func(f fleet) {
-		f.table.slowDown(5 * time.Millisecond)
-		assert.Greater(f, f.grantsInALoop(100, 12*time.Second, guard.Wait(500*time.Millisecond)), int64(40))
+		f.table.slowDown(10 * time.Millisecond)
+		grants := f.grantsInALoop(100, 20*time.Millisecond, 30*time.Second, guard.Wait(time.Second))
+		assert.Greater(f, grants, int64(40), "about 100 are usual, and a saturated row allows hardly any")
 	})
 }
 
@@ -127,6 +130,29 @@ func TestAFullQueueKeepsItsOrderAndItsHolderDuringALongHold(t *testing.T) {
 	onTable(t, func(f fleet) {
 		f.table.slowDown(10 * time.Millisecond)
 		assertServedInOrder(f, f.start(nearby, guard.TTL(3*time.Second)), 64, 5*nearby, 10*time.Second)
+	})
+}
+
+// The manual asks for a TTL of five writes for each process.
+func TestTheFirstHolderOutlastsTheBurstOfACrowd(t *testing.T) {
+	onTable(t, func(f fleet) {
+		const processes, writeTime = 100, 10 * time.Millisecond
+		const ttl = 5 * processes * writeTime
+		f.table.slowDown(writeTime)
+		ctx, stop := context.WithCancel(f.Context())
+		defer stop()
+		var isFirst atomic.Bool
+		isFirst.Store(true)
+		f.together(processes, func(p process) {
+			_ = guard.Do(ctx, p.Name("x"), func(ctx context.Context) error {
+				if isFirst.Swap(false) {
+					assert.NoError(f, pause(ctx, 2*ttl))
+					stop()
+				}
+				return nil
+			})
+		}, guard.TTL(ttl))
+		assert.False(f, isFirst.Load())
 	})
 }
 
