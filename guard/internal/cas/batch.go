@@ -24,6 +24,7 @@ type operation struct {
 	refusals  chan result  // It is set for an acquisition on a Poster; see refusal.go.
 	refusal   atomic.Value // an error; see outrun
 	withdrawn atomic.Bool
+	isOver    atomic.Bool // No worker has it any more.
 	read      atomic.Bool // A read for it has succeeded, so a write may follow.
 
 	result result      // of the latest attempt
@@ -189,11 +190,4 @@ func (s *Store) gather(u *update, b *batch) bool {
 		delete(s.batches, u.name)
 	}
 	return false
-}
-
-// hasRequests reports whether a request of this process for name is under way.
-func (s *Store) hasRequests(name string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.batches[name] != nil
 }

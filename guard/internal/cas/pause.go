@@ -14,7 +14,7 @@ import (
 
 const (
 	// usualPause is what each process in the crowd adds to the longest pause. Together they then try to join the
-	// queue about 80 times a second, however many they are.
+	// queue about 100 times a second, however many they are.
 	usualPause = 25 * time.Millisecond
 
 	// giveUpFactor lengthens the pause after a waiter has given up. Callers with short waits otherwise fill the
@@ -22,6 +22,8 @@ const (
 	giveUpFactor = 4
 
 	maxPause = 10 * time.Second
+
+	inboxRoom = 16 // An inbox takes this many notes of waiters.
 )
 
 // writePause is a random time that grows with the crowd. Its length is taken from each new row, because a
@@ -61,7 +63,12 @@ func (s *Store) pauseLeft(row Row) time.Duration {
 	return max(time.Duration(p.share*float64(longest))-time.Since(p.began), 0)
 }
 
-// crowdSize estimates how many processes compete for row. Each recent writer has a line in its inbox.
+// crowdSize estimates how many processes compete for row beyond those that its inbox can serve at once. Each
+// recent writer has a receipt there. So a small fleet never pauses, and keeps its order.
 func crowdSize(row Row) int {
-	return max(bytes.Count(row.Inbox, []byte("\n")), len(row.Queue))
+	lines, notes := bytes.Count(row.Inbox, []byte("\n")), bytes.Count(row.Inbox, []byte(`"calls":`))
+	if notes >= inboxRoom { // The others in a burst have no receipt yet.
+		return max(lines, len(row.Queue))
+	}
+	return max(lines-notes, len(row.Queue), inboxRoom) - inboxRoom
 }

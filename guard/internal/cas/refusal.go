@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/holdfast-go/holdfast/guard/internal/record"
 )
 
 // A refusal normally waits for the write that goes with it, so that a waiter has its position when it is
@@ -25,10 +27,26 @@ func (s *Store) patience(ctx context.Context) time.Duration {
 // preview reads for an acquisition that has no refusal yet, since it may be queued behind a slow write.
 func (s *Store) preview(name string, c call, refusals chan<- result) {
 	row := s.poll(name)
-	if row.Record != nil {
-		decodeInbox(row).apply(row)
+	if row.Record == nil {
+		return
+	}
+	decodeInbox(row).apply(row)
+	if c.Queue || !s.isMakingWay(row) {
 		offer(refusals, c.apply(row.Record, row.Now))
 	}
+}
+
+// isMakingWay reports whether this process is releasing a holder or the first waiter of row. A Try has to
+// wait for that, or a call that has already ended would make it skip its work.
+func (s *Store) isMakingWay(row Row) bool {
+	isLeaving := func(owner string) bool {
+		_, found := s.leaving.Load(owner)
+		return found
+	}
+	if len(row.Queue) > 0 && isLeaving(row.Queue[0].Owner) {
+		return true
+	}
+	return slices.ContainsFunc(row.Holders, func(h *record.Holder) bool { return isLeaving(h.Owner) })
 }
 
 // offerRefusals precedes a write. A refusal may rest on a grant of the same write, which may never be stored.

@@ -12,7 +12,7 @@ import (
 // report notifies the waiters that a row concerns; it was read after sent. Without a record it
 // notifies all, so that their own requests show the outage.
 func (s *Store) report(name string, w *watch, row Row, sent time.Time) {
-	ws, now, isAsking := &s.waiters, time.Now(), s.hasRequests(name)
+	ws, now := &s.waiters, time.Now()
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if row.Record != nil {
@@ -31,8 +31,8 @@ func (s *Store) report(name string, w *watch, row Row, sent time.Time) {
 		case w.seen.Rests && !one.coolDown, row.Value != "", row.Holder(owner) != nil:
 			one.notify()
 		case row.Position(owner) < 0:
-			// A request that is under way may be its write, and another would overtake that.
-			if !isAsking && s.mayJoin(row, owner, one.permits) {
+			// While its write is on the way, another request would only overtake that.
+			if one.request.isOver.Load() && s.mayJoin(row, owner, one.permits) {
 				one.notify()
 			}
 		case row.ShouldAsk(owner), s.needsRefresh(row, owner),

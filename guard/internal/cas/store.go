@@ -45,6 +45,7 @@ type Store struct {
 
 	pauses        storekit.Expiring[writePause] // by name
 	unsettled     storekit.Expiring[int64]      // by name; see noteUnsettled
+	leaving       sync.Map                      // It has the owners whose abandonment or release is under way.
 	refreshMargin time.Duration
 
 	mu      sync.Mutex
@@ -94,7 +95,7 @@ func (s *Store) Acquire(ctx context.Context, q guard.Request) (guard.Lease, erro
 		defer s.hideMargin(&res.held.State)
 	}
 	if held := res.held; held != nil && q.Queue && held.Value == "" && (res.position >= 0 || s.poster == nil) {
-		held.Wake, held.Holders = s.follow(q, res, reports)
+		held.Wake, held.Holders = s.follow(q, op, res, reports)
 		return guard.Lease{}, held
 	}
 	switch s.unfollow(q); {
@@ -138,6 +139,8 @@ func (s *Store) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
 // Release implements [guard.Store].
 func (s *Store) Release(ctx context.Context, l guard.Lease) error {
 	s.unfollow(l.Request)
+	s.leaving.Store(l.Owner, nil)
+	defer s.leaving.Delete(l.Owner)
 	err := s.do(ctx, l.Name, &operation{until: l.Until, call: call{Verb: verbRelease, Owner: l.Owner, Token: l.Token, TTL: l.Rest, Value: record.Blob(l.Value)}}).err
 	if s.life.Err() != nil { // A closed store stays closed.
 		return err

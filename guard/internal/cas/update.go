@@ -23,12 +23,14 @@ type update struct {
 // answer sends the results of the operations for which done is true. It removes those, and the withdrawn ones.
 func (u *update) answer(done func(*operation) bool) {
 	u.ops = slices.DeleteFunc(u.ops, func(op *operation) bool {
-		if done(op) {
+		isAnswered := done(op)
+		isOver := isAnswered || op.withdrawn.Load()
+		op.isOver.Store(isOver)
+		if isAnswered {
 			op.result.mayBeGranted = op.result.held != nil && op.Queue && op.seq > 0
 			op.answer <- op.result
-			return true
 		}
-		return op.withdrawn.Load()
+		return isOver
 	})
 	if u.sweep && len(u.ops) == 0 {
 		u.sweep = false
@@ -49,17 +51,18 @@ func (u *update) attempt() (err error) {
 	}
 	row.Compact(row.Now)
 	in := decodeInbox(row)
+	receipt := in.receipts[s.id].Seq // Only the stored one counts. Applying the notes adds others, which may never be stored.
 	u.answer(func(op *operation) bool {
 		op.read.Store(true) // A caller who withdraws either sees this, or is dropped before any write.
 		return op.shown(row, in, s.id) || op.outrun(row)
 	})
 	if s.poster != nil {
-		u.yield(row, in)
+		u.yield(row, in, receipt)
 	}
 	if len(u.ops) == 0 {
 		return nil
 	}
-	receipt, readTook := in.receipts[s.id].Seq, time.Since(began)
+	readTook := time.Since(began)
 	mustWrite := len(in.notes) > 0 || slices.ContainsFunc(u.ops, func(op *operation) bool { return op.needsReceipt(receipt) })
 	row.Updated = row.Now
 	before, _ := Encode(row.Record) // A record that cannot be encoded fails below.

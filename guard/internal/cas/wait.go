@@ -46,6 +46,7 @@ type waiter struct {
 	asked    time.Time
 	due      time.Time // when it asks again by itself
 	coolDown bool
+	request  *operation // It is the last one, whose write may outlast its refusal.
 	permits  int
 }
 
@@ -57,7 +58,7 @@ func (ws *waiters) minPause() time.Duration {
 }
 
 // follow returns the channels for the refusal of q. Its request began after that many reports.
-func (s *Store) follow(q guard.Request, res result, reports int64) (wake <-chan struct{}, holders <-chan guard.State) {
+func (s *Store) follow(q guard.Request, op *operation, res result, reports int64) (wake <-chan struct{}, holders <-chan guard.State) {
 	ws, now := &s.waiters, time.Now()
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -72,7 +73,7 @@ func (s *Store) follow(q guard.Request, res result, reports int64) (wake <-chan 
 		signal(w.resumed)
 	}
 	w.idleUntil = now.Add(res.joinsIn)
-	one := &waiter{make(chan struct{}, 1), storekit.NewHolders(), now, now.Add(res.held.RetryIn), res.held.Rests, q.Places}
+	one := &waiter{make(chan struct{}, 1), storekit.NewHolders(), now, now.Add(res.held.RetryIn), res.held.Rests, op, q.Places}
 	w.owners[q.Owner] = one
 	if left := res.held.RetryIn; left > 0 && left <= s.margin { // The waiter will not see this time; see hideMargin.
 		time.AfterFunc(left, one.notify)

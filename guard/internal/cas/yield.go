@@ -19,10 +19,16 @@ func drawRefreshMargin() time.Duration {
 	return least + rand.N(least)
 }
 
-// needsRefresh reports whether owner has a position in row that is about to end.
+// needsRefresh reports whether owner has a position in row that is about to end. During a long hold it says so
+// earlier, so that a stall of the server does not cost the position. A queue that moves would gain little by that.
 func (s *Store) needsRefresh(row Row, owner string) bool {
 	at := row.Position(owner)
-	return at >= 0 && row.Queue[at].Until.Sub(row.Now) < s.refreshMargin+row.Queue[at].Slack
+	if at < 0 {
+		return false
+	}
+	w, holder := row.Queue[at], row.Blocker(row.Now)
+	forLongHold := min(holder.Age, holder.RetryIn, 1500*time.Millisecond)
+	return w.Until.Sub(row.Now) < s.refreshMargin+forLongHold+w.Slack
 }
 
 // competition is what one read shows of the other processes that want a name.
@@ -32,11 +38,12 @@ type competition struct {
 	pause    time.Duration // This much is left of the pause of this process.
 }
 
-// yield applies the notes of in to row, and answers the operations that need no write.
-func (u *update) yield(row Row, in inbox) {
+// yield applies the notes of in to row, and answers the operations that need no write. receipt is the
+// number of the stored receipt of this process.
+func (u *update) yield(row Row, in inbox, receipt int64) {
 	s := u.store
 	for _, op := range u.ops {
-		op.cannotYield, op.isQueued = s.isWriteNeeded(op, row, in), row.Position(op.Owner) >= 0
+		op.cannotYield, op.isQueued = s.isWriteNeeded(op, row, in, receipt), row.Position(op.Owner) >= 0
 	}
 	c := competition{row: row, hasNotes: len(in.notes) > 0, pause: s.pauseLeft(row)}
 	wasTurnDue := row.TurnIsDue() // A note may start that turn, but only in this copy of the record.
@@ -46,7 +53,7 @@ func (u *update) yield(row Row, in inbox) {
 	if hasOrphanedNote || startsTurn { // The process that would write this may be dead.
 		return
 	}
-	mayLeaveQuietly := c.pause > 0 && s.isSettled(u.name, in.receipts[s.id].Seq)
+	mayLeaveQuietly := c.pause > 0 && s.isSettled(u.name, receipt)
 	u.answer(func(op *operation) bool {
 		switch {
 		case op.cannotYield:
@@ -59,13 +66,15 @@ func (u *update) yield(row Row, in inbox) {
 	})
 }
 
-// isWriteNeeded reports whether op has to write because of what is stored in row. A note does not
-// replace that write, since perhaps nobody else applies it in time.
-func (s *Store) isWriteNeeded(op *operation, row Row, in inbox) bool {
-	if op.isAbandonment() { // Others wait for this owner.
-		return row.Holder(op.Owner) != nil || row.Position(op.Owner) == 0
+// isWriteNeeded reports whether op has to write because of what is stored in row. An abandonment may leave
+// its note to the first waiter, which applies all notes, unless the others are waiting for its owner.
+func (s *Store) isWriteNeeded(op *operation, row Row, in inbox, receipt int64) bool {
+	if !op.isAbandonment() {
+		return op.needsReceipt(receipt) || s.needsRefresh(row, op.Owner)
 	}
-	return op.needsReceipt(in.receipts[s.id].Seq) || s.needsRefresh(row, op.Owner)
+	isWaitedFor := row.Holder(op.Owner) != nil || row.Position(op.Owner) == 0
+	hasOwnNote := slices.ContainsFunc(in.notes, func(n note) bool { return n.From == s.id })
+	return isWaitedFor || hasOwnNote && len(row.Queue) == 0
 }
 
 // leavesRowToOthers reports whether this process pauses while others are writing.
@@ -94,8 +103,12 @@ func (u *update) refuseFromRead(op *operation, c competition) bool {
 		if appliesAllNotes || appliesOwnNote || leavesWithValue {
 			return false
 		}
+	case c.pause > 0 && !op.Queue:
+		if u.store.isMakingWay(row) {
+			return false
+		}
 	case c.pause > 0:
-		if op.Queue && !isFull {
+		if !isFull {
 			res.position, res.joinsIn = len(row.Queue), c.pause
 		}
 	case op.Queue && isFull: // Otherwise all who are outside would write whenever a position becomes free.
