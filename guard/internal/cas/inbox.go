@@ -23,8 +23,8 @@ import (
 //     waiter's note only joins the queue.
 //   - The inbox takes only 16 notes, or 32 from holders. With each note MySQL copies the locks of all
 //     statements that wait for the row, which stalls a large crowd for seconds.
-//   - The first attempt of a Try is not posted, nor one with a value of 4 KiB or more. If the time of a Try
-//     ends during a race, it is refused if another process has held the name since it began.
+//   - The first attempt of a Try is not posted, nor one with a value of 4 KiB or more, nor a Try during a pause.
+//     If the time of a Try ends during a race, it is refused if another process has held the name since it began.
 //   - Waiters avoid writes that would only keep the row busy; see yield.go and pause.go.
 
 // maxNoteLife bounds the life of a note. A receipt lasts that long, so it outlives all that it voids.
@@ -77,6 +77,17 @@ func (in inbox) apply(row Row) {
 			}
 		}
 		in.acknowledge(n.From, n.Seq, row.Now)
+	}
+}
+
+// dismissLeavers removes from row the owners that have posted their abandonment, and may have exited since.
+func (in inbox) dismissLeavers(row Row) {
+	for _, n := range in.notes {
+		for _, c := range n.Calls {
+			if c.isAbandonment() {
+				row.Dismiss(c.Owner, row.Now)
+			}
+		}
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/holdfast-go/holdfast/guard/internal/record"
 )
 
 // The writes to a row take turns on the server, and each takes a commit. If every waiter has one on its way,
@@ -23,33 +25,40 @@ const (
 
 	maxPause = 10 * time.Second
 
-	inboxRoom = 16 // An inbox takes this many notes of waiters.
+	smallFleet = 16 // An inbox has room for the notes of this many waiters.
 )
 
 // writePause is a random time that grows with the crowd. Its length is taken from each new row, because a
 // burst of processes shows there only by degrees.
 type writePause struct {
-	began      time.Time
 	perProcess time.Duration
-	share      float64 // It is the random part of the longest pause, from 0 to 1.
+	exempt     int // This many processes of the crowd do not count.
+
+	began time.Time
+	share float64 // It is the random part of the longest pause, from 0 to 1.
 }
 
-// pauseAfterLoss follows a write that has spent that long on the server and lost. A quick write causes hardly
-// any pause, and one on a saturated row causes more than usual. The calls of holders cause none.
+// pauseAfterLoss follows a write that has spent that long on the server and lost. A small fleet keeps its
+// order and does not pause, unless the write was slow enough to endanger a turn. The calls of holders cause none.
 func (u *update) pauseAfterLoss(onServer time.Duration) {
-	perProcess := max(min(2*onServer, usualPause), onServer/8, 0)
+	p := writePause{perProcess: max(min(2*onServer, usualPause), onServer/8, 0)}
+	if onServer < record.Turn/2 {
+		p.exempt = smallFleet
+	}
 	switch {
 	case u.store.poster == nil:
 	case slices.ContainsFunc(u.ops, (*operation).isAbandonment):
-		u.store.startPause(u.name, giveUpFactor*perProcess)
+		p.perProcess *= giveUpFactor
+		u.store.startPause(u.name, p)
 	case slices.ContainsFunc(u.ops, (*operation).isAcquisition):
-		u.store.startPause(u.name, perProcess)
+		u.store.startPause(u.name, p)
 	}
 }
 
 // startPause replaces the pause of this process for a name.
-func (s *Store) startPause(name string, perProcess time.Duration) {
-	s.pauses.Put(name, writePause{time.Now(), perProcess, rand.Float64()}, maxPause)
+func (s *Store) startPause(name string, p writePause) {
+	p.began, p.share = time.Now(), rand.Float64()
+	s.pauses.Put(name, p, maxPause)
 }
 
 // pauseLeft returns how much longer this process pauses for the name of row, or zero. A row without an inbox
@@ -59,16 +68,14 @@ func (s *Store) pauseLeft(row Row) time.Duration {
 	if !recent || row.Inbox == nil {
 		return 0
 	}
-	longest := min(time.Duration(crowdSize(row))*p.perProcess, maxPause)
+	longest := min(time.Duration(crowdSize(row)-p.exempt)*p.perProcess, maxPause)
 	return max(time.Duration(p.share*float64(longest))-time.Since(p.began), 0)
 }
 
-// crowdSize estimates how many processes compete for row beyond those that its inbox can serve at once. Each
-// recent writer has a receipt there. So a small fleet never pauses, and keeps its order.
+// crowdSize estimates how many processes compete for row. Each recent writer has a receipt in its inbox, and
+// in a burst the first ones have a note.
 func crowdSize(row Row) int {
-	lines, notes := bytes.Count(row.Inbox, []byte("\n")), bytes.Count(row.Inbox, []byte(`"calls":`))
-	if notes >= inboxRoom { // The others in a burst have no receipt yet.
-		return max(lines, len(row.Queue))
-	}
-	return max(lines-notes, len(row.Queue), inboxRoom) - inboxRoom
+	notes := bytes.Count(row.Inbox, []byte(`"calls":`))
+	receipts := bytes.Count(row.Inbox, []byte("\n")) - notes
+	return max(receipts, notes, len(row.Queue))
 }

@@ -82,6 +82,7 @@ func (s *Store) readBy(ctx context.Context, name string, read func(context.Conte
 func (s *Store) Inspect(ctx context.Context, name string) (holders, queue []guard.State, err error) {
 	row, err := s.read(ctx, name)
 	if err == nil {
+		decodeInbox(row).dismissLeavers(row)
 		holders, queue = s.inspect(row)
 	}
 	return holders, queue, err

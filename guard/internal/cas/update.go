@@ -124,7 +124,9 @@ func (u *update) apply(row Row, in inbox, seq int64, readTook time.Duration) (p 
 			op.Slack = s.slack()
 		}
 		op.result = op.apply(row.Record, row.Now)
-		if c, ok := op.toPost(); ok && row.Inbox != nil && seq > 0 {
+		// If a Try is refused after it has posted, it has to write until it has a receipt. A crowd cannot afford that.
+		withholdsNote := op.isTry() && op.seq == 0 && s.pauseLeft(row) > 0
+		if c, ok := op.toPost(); ok && row.Inbox != nil && seq > 0 && !withholdsNote {
 			if mine.Calls = append(mine.Calls, c); op.result.err == nil {
 				op.seq, op.posted = seq, row.Now
 			}

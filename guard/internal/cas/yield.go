@@ -112,7 +112,7 @@ func (u *update) refuseFromRead(op *operation, c competition) bool {
 			res.position, res.joinsIn = len(row.Queue), c.pause
 		}
 	case op.Queue && isFull: // Otherwise all who are outside would write whenever a position becomes free.
-		u.store.startPause(u.name, usualPause)
+		u.store.startPause(u.name, writePause{perProcess: usualPause})
 	default:
 		return false
 	}
