@@ -202,6 +202,10 @@ func playOnABadNetwork(t *testing.T, writeTime time.Duration) {
 					if permits > 1 {
 						name = name.With(guard.AtMost(permits))
 					}
+					if random.IntN(4) == 0 {
+						name = name.Wait(0)
+						time.Sleep(random.Duration(200 * time.Millisecond))
+					}
 					_ = guard.Do(ctx, name, func(ctx context.Context) error {
 						ctx, leave := context.WithCancel(ctx)
 						defer leave()

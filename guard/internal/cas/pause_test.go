@@ -197,3 +197,15 @@ func TestAPausedWaiterThatLeavesVoidsItsLateClaim(t *testing.T) {
 		acquire(p.T, p.rival, request("x"))
 	})
 }
+
+func TestInspectLeavesOutAWaiterThatHasPostedItsAbandonment(t *testing.T) {
+	whilePausing(t, func(p pausing) {
+		acquire(p.T, p.rival, request("x"))
+		p.wait(p.rival)
+		leaver := p.wait(p.rival)
+		p.addToInbox([]byte(`{"from":"P","seq":1,"calls":[{"verb":"release","owner":"` + leaver.Owner + `"}]}` + "\n"))
+		_, queue, err := p.rival.Inspect(p.Context(), "x")
+		require.NoError(p, err)
+		assert.Len(p, queue, 1)
+	})
+}

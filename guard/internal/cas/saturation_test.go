@@ -104,6 +104,22 @@ func TestACrowdWithShortWaitsStillGetsWorkDone(t *testing.T) {
 	})
 }
 
+func TestACrowdOfTriesGetsWorkDone(t *testing.T) {
+	onTable(t, func(f fleet) {
+		f.table.slowDown(5 * time.Millisecond)
+		grants := f.grantsInALoop(100, 20*time.Millisecond, 6*time.Second, guard.NoWait())
+		assert.Greater(f, grants, int64(20), "about 40 are usual, and a saturated row allows hardly any")
+	})
+}
+
+// Ten writes take longer than a turn.
+func TestAFewProcessesOnAVerySlowServerGetWorkDone(t *testing.T) {
+	onTable(t, func(f fleet) {
+		f.table.slowDown(50 * time.Millisecond)
+		assert.Greater(f, f.grantsInALoop(10, 0, time.Minute), int64(40), "about 70 are usual")
+	})
+}
+
 func TestAWaiterWithAPositionWritesOnlyToRefreshIt(t *testing.T) {
 	onTable(t, func(f fleet) {
 		holder, waiter, r := f.start(nearby).store, f.start(nearby).store, request("x")

@@ -44,6 +44,13 @@ func (s *server) slowDown(writeTime time.Duration) {
 	s.writeTime = writeTime
 }
 
+// stall holds up the writes to the row of name for that long.
+func (s *server) stall(name string, length time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.busyUntil[name] = time.Now().Add(length)
+}
+
 // awaitRow returns when a write that arrives now is done. Writes to one row take turns, as under a
 // row lock, and reads do not wait for them.
 func (s *server) awaitRow(name string) {

@@ -95,6 +95,20 @@ func TestASlowWriteDoesNotMakeAFreeNameLookHeld(t *testing.T) {
 	})
 }
 
+// The first call is granted after it has left, and its process is releasing that lease.
+func TestATryIsNotSkippedBecauseOfACallOfItsProcessThatHasEnded(t *testing.T) {
+	onTable(t, func(f fleet) {
+		name := f.start(nearby).Name("x")
+		f.table.slowDown(200 * time.Millisecond)
+		require.NoError(f, guard.Do(f.Context(), name, nothing))
+		require.Error(f, guard.Do(f.Context(), name.Wait(100*time.Millisecond), nothing))
+		time.Sleep(time.Millisecond)
+		ran, err := guard.Try(f.Context(), name, nothing)
+		require.NoError(f, err)
+		assert.True(f, ran)
+	})
+}
+
 // The claim of a reader is posted behind that of a writer. The writer has left when it is applied.
 func TestAnEarlyRefusalLeavesNoLeaseBehind(t *testing.T) {
 	onTable(t, func(f fleet) {
