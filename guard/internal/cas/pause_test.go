@@ -20,12 +20,12 @@ import (
 // outnumbered is the backend of a process that can be made to lose a slow write while the inbox is full.
 type outnumbered struct {
 	posting
-	loses    atomic.Bool
+	losses   atomic.Int64           // This many of the next writes are lost.
 	lastNote atomic.Pointer[[]byte] // A proxy may still deliver it.
 }
 
 func (o *outnumbered) WriteOrPost(ctx context.Context, row cas.Row, data []byte, p cas.Post) (string, error) {
-	if !o.loses.Swap(false) {
+	if o.losses.Add(-1) < 0 {
 		return o.posting.WriteOrPost(ctx, row, data, p)
 	}
 	o.lastNote.Store(&p.Note)
@@ -86,14 +86,14 @@ func (p pausing) wait(store *cas.Store) guard.Request {
 
 // loseAsWaiter is like wait, but the first write is lost and leaves no note.
 func (p pausing) loseAsWaiter() guard.Request {
-	p.backend.loses.Store(true)
+	p.backend.losses.Store(1)
 	return p.wait(p.store)
 }
 
 func TestAPauseDoesNotKeepAWaiterFromAFreeName(t *testing.T) {
 	whilePausing(t, func(p pausing) {
 		l := acquire(p.T, p.rival, request("x"))
-		p.backend.loses.Store(true)
+		p.backend.losses.Store(1)
 		time.AfterFunc(time.Second, func() { assert.NoError(p, p.rival.Release(p.Context(), l)) })
 		began := time.Now()
 		require.NoError(p, guard.Do(p.Context(), lockOn(p.T, p.store), nothing))
@@ -106,7 +106,7 @@ func TestAPauseDoesNotKeepAWaiterFromPassingAKilledOne(t *testing.T) {
 		l := acquire(p.T, p.rival, request("x"))
 		p.wait(p.rival)
 		p.wait(p.rival)
-		p.backend.loses.Store(true)
+		p.backend.losses.Store(1)
 		time.AfterFunc(time.Second, func() { assert.NoError(p, p.rival.Release(p.Context(), l)) })
 		began := time.Now()
 		require.NoError(p, guard.Do(p.Context(), lockOn(p.T, p.store), nothing))
@@ -117,7 +117,7 @@ func TestAPauseDoesNotKeepAWaiterFromPassingAKilledOne(t *testing.T) {
 func TestAWaiterJoinsTheQueueAfterItsPause(t *testing.T) {
 	whilePausing(t, func(p pausing) {
 		l := acquire(p.T, p.rival, request("x"))
-		p.backend.loses.Store(true)
+		p.backend.losses.Store(1)
 		name, done := lockOn(p.T, p.store), make(chan error)
 		go func() { done <- guard.Do(p.Context(), name, nothing) }()
 		time.Sleep(11 * time.Second)
@@ -154,6 +154,15 @@ func TestAPauseSkipsNoTryOfAFreeName(t *testing.T) {
 		ran, err := guard.Try(p.Context(), lockOn(p.T, p.store), nothing)
 		require.NoError(p, err)
 		assert.True(p, ran)
+	})
+}
+
+// If it were refused afterwards, it would have to write until that note is void.
+func TestATryPostsNoNoteDuringAPause(t *testing.T) {
+	whilePausing(t, func(p pausing) {
+		p.backend.losses.Store(2)
+		acquire(p.T, p.store, request("x"))
+		assert.Empty(p, *p.backend.lastNote.Load())
 	})
 }
 

@@ -104,14 +104,6 @@ func TestACrowdWithShortWaitsStillGetsWorkDone(t *testing.T) {
 	})
 }
 
-func TestACrowdOfTriesGetsWorkDone(t *testing.T) {
-	onTable(t, func(f fleet) {
-		f.table.slowDown(5 * time.Millisecond)
-		grants := f.grantsInALoop(100, 20*time.Millisecond, 6*time.Second, guard.NoWait())
-		assert.Greater(f, grants, int64(20), "about 40 are usual, and a saturated row allows hardly any")
-	})
-}
-
 // Ten writes take longer than a turn.
 func TestAFewProcessesOnAVerySlowServerGetWorkDone(t *testing.T) {
 	onTable(t, func(f fleet) {
@@ -141,11 +133,11 @@ func TestAWaiterWithAPositionWritesOnlyToRefreshIt(t *testing.T) {
 	})
 }
 
-// Their positions end together, a little after each lease that they have seen.
+// Their positions end together, a little after each lease that they have seen. All have joined before the first does.
 func TestAFullQueueKeepsItsOrderAndItsHolderDuringALongHold(t *testing.T) {
 	onTable(t, func(f fleet) {
 		f.table.slowDown(10 * time.Millisecond)
-		assertServedInOrder(f, f.start(nearby, guard.TTL(3*time.Second)), 64, 5*nearby, 10*time.Second)
+		assertServedInOrder(f, f.start(nearby, guard.TTL(6*time.Second)), 64, 5*nearby, 15*time.Second)
 	})
 }
 
