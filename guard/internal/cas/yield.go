@@ -48,7 +48,9 @@ func (u *update) yield(row Row, in inbox, receipt int64) {
 	c := competition{row: row, hasNotes: len(in.notes) > 0, pause: s.pauseLeft(row)}
 	wasTurnDue := row.TurnIsDue() // A note may start that turn, but only in this copy of the record.
 	in.apply(row)
-	hasOrphanedNote := slices.ContainsFunc(in.notes, func(n note) bool { return !row.Now.Before(n.Until) })
+	// On a saturated row the notes of living processes expire too.
+	isSaturated := c.pause > 0 && len(in.notes) >= smallFleet
+	hasOrphanedNote := !isSaturated && slices.ContainsFunc(in.notes, func(n note) bool { return !row.Now.Before(n.Until) })
 	startsTurn := (wasTurnDue || row.TurnIsDue()) && !c.leavesRowToOthers()
 	if hasOrphanedNote || startsTurn { // The process that would write this may be dead.
 		return
