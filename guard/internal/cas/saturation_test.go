@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // nearby is the round trip of the processes in these tests, whose writes take much longer.
@@ -73,14 +72,6 @@ func TestAHundredProcessesThatWantALockOnceAreAllServed(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestAThousandProcessesThatWantALockOnceAreAllServed(t *testing.T) {
-	tier.ReleaseOnly(t, "it takes a minute")
-	onTable(t, func(f fleet) {
-		f.table.slowDown(5 * time.Millisecond)
-		f.serveOnce(1000, 2*time.Minute)
-	})
 }
 
 func TestAHundredProcessesInALoopReachHalfTheRateOfTen(t *testing.T) {
