@@ -197,11 +197,11 @@ func TestAPausedWaiterThatHasNoPositionLeavesWithoutAWrite(t *testing.T) {
 // The waiter finds the name free and posts a claim, which arrives only after it has given up.
 func TestAPausedWaiterThatLeavesVoidsItsLateClaim(t *testing.T) {
 	whilePausing(t, func(p pausing) {
-		var l guard.Lease
-		time.AfterFunc(100*time.Millisecond, func() { l = acquire(p.T, p.rival, request("x")) })
+		granted := make(chan guard.Lease, 1)
+		time.AfterFunc(100*time.Millisecond, func() { granted <- acquire(p.T, p.rival, request("x")) })
 		r := p.loseAsWaiter()
 		require.NoError(p, p.store.Release(p.Context(), guard.Lease{Request: r}))
-		require.NoError(p, p.rival.Release(p.Context(), l))
+		require.NoError(p, p.rival.Release(p.Context(), <-granted))
 		p.addToInbox(*p.backend.lastNote.Load())
 		acquire(p.T, p.rival, request("x"))
 	})
