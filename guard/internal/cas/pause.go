@@ -41,6 +41,7 @@ type writePause struct {
 // pauseAfterLoss follows a write that has spent that long on the server and lost. A small fleet keeps its
 // order and does not pause, unless the write was slow enough to endanger a turn. The calls of holders cause none.
 func (u *update) pauseAfterLoss(onServer time.Duration) {
+	// Quick writes pause for less than usual. A long wait was mostly spent behind other writes, so only a part counts.
 	p := writePause{perProcess: max(min(2*onServer, usualPause), onServer/8, 0)}
 	if onServer < record.Turn/2 {
 		p.exempt = smallFleet

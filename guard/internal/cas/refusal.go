@@ -15,7 +15,7 @@ import (
 // overdueAfter is the time after which a Guard takes silence for an outage.
 const overdueAfter = 250 * time.Millisecond
 
-// patience returns when an acquisition is overdue. Half of its time is left for a read of its own.
+// patience returns how long an acquisition waits until it is overdue. That leaves half of its time for a preview.
 func (s *Store) patience(ctx context.Context) time.Duration {
 	patience := overdueAfter + 4*time.Duration(s.trip.Load())
 	if deadline, limited := ctx.Deadline(); limited {
@@ -49,7 +49,8 @@ func (s *Store) isMakingWay(row Row) bool {
 	return slices.ContainsFunc(row.Holders, func(h *record.Holder) bool { return isLeaving(h.Owner) })
 }
 
-// offerRefusals precedes a write. A refusal may rest on a grant of the same write, which may never be stored.
+// offerRefusals makes the refusals of a write available before it is sent. It offers none if the write also has a
+// grant, because that grant may have caused them and may never be stored.
 func (u *update) offerRefusals() {
 	if slices.ContainsFunc(u.ops, (*operation).isClaim) {
 		return

@@ -51,7 +51,7 @@ func (u *update) attempt() (err error) {
 	}
 	row.Compact(row.Now)
 	in := decodeInbox(row)
-	receipt := in.receipts[s.id].Seq // Only the stored one counts. Applying the notes adds others, which may never be stored.
+	receipt := in.receipts[s.id].Seq // It is taken now, because applying the notes adds receipts that are not stored.
 	u.answer(func(op *operation) bool {
 		op.read.Store(true) // A caller who withdraws either sees this, or is dropped before any write.
 		return op.shown(row, in, s.id) || op.outrun(row)
@@ -113,6 +113,7 @@ func (u *update) apply(row Row, in inbox, seq int64, readTook time.Duration) (p 
 	// Its life covers a write and the next read with room to spare, yet a dead process's note soon expires.
 	life := min(time.Second+4*(readTook+time.Duration(s.attempt.Load())), maxNoteLife)
 	mine := note{From: s.id, Seq: seq, Read: row.Now, Until: row.Now.Add(life)}
+	mayPost := row.Inbox != nil && seq > 0
 	for _, op := range u.ops {
 		if !op.until.IsZero() && (p.Until.IsZero() || op.until.Before(p.Until)) {
 			p.Until = op.until
@@ -126,7 +127,7 @@ func (u *update) apply(row Row, in inbox, seq int64, readTook time.Duration) (p 
 		op.result = op.apply(row.Record, row.Now)
 		// If a Try is refused after it has posted, it has to write until it has a receipt. A crowd cannot afford that.
 		withholdsNote := op.isTry() && op.seq == 0 && s.pauseLeft(row) > 0
-		if c, ok := op.toPost(); ok && row.Inbox != nil && seq > 0 && !withholdsNote {
+		if c, ok := op.toPost(); ok && mayPost && !withholdsNote {
 			if mine.Calls = append(mine.Calls, c); op.result.err == nil {
 				op.seq, op.posted = seq, row.Now
 			}

@@ -10,7 +10,10 @@ import (
 
 // This file answers the calls of waiters from a read where it can, so that they leave the row to the writes
 // that grant, renew and release. It only omits writes. A position and a turn last as long as package record
-// says, so a killed waiter costs no more, and releases that write more often can share the row.
+// says, so a killed waiter costs no more, and older versions of holdfast can share the row.
+
+// longHoldMargin is added to the margin during a long hold, so that a waiter has at least 2 s for its refresh.
+const longHoldMargin = 1500 * time.Millisecond
 
 // drawRefreshMargin returns how long before its end a process refreshes a position. The positions behind one
 // lease end together, so the margin is random. It is below the shortest life of a position, which is 2 s.
@@ -27,7 +30,8 @@ func (s *Store) needsRefresh(row Row, owner string) bool {
 		return false
 	}
 	w, holder := row.Queue[at], row.Blocker(row.Now)
-	forLongHold := min(holder.Age, holder.RetryIn, 1500*time.Millisecond)
+	// RetryIn keeps the margin below the life of a refreshed position, which would otherwise be due again at once.
+	forLongHold := min(holder.Age, holder.RetryIn, longHoldMargin)
 	return w.Until.Sub(row.Now) < s.refreshMargin+forLongHold+w.Slack
 }
 
@@ -48,11 +52,11 @@ func (u *update) yield(row Row, in inbox, receipt int64) {
 	c := competition{row: row, hasNotes: len(in.notes) > 0, pause: s.pauseLeft(row)}
 	wasTurnDue := row.TurnIsDue() // A note may start that turn, but only in this copy of the record.
 	in.apply(row)
-	// On a saturated row the notes of living processes expire too.
+	// An expired note suggests that its process has died, except on a saturated row, where all notes arrive late.
 	isSaturated := c.pause > 0 && len(in.notes) >= smallFleet
 	hasOrphanedNote := !isSaturated && slices.ContainsFunc(in.notes, func(n note) bool { return !row.Now.Before(n.Until) })
 	startsTurn := (wasTurnDue || row.TurnIsDue()) && !c.leavesRowToOthers()
-	if hasOrphanedNote || startsTurn { // The process that would write this may be dead.
+	if hasOrphanedNote || startsTurn { // Any operation writes then, since nobody else may be alive to do it.
 		return
 	}
 	mayLeaveQuietly := c.pause > 0 && s.isSettled(u.name, receipt)

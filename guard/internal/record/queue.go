@@ -16,7 +16,11 @@ func (r *Record) Position(owner string) int {
 // only see the record. Call Expire first.
 func (r *Record) ShouldAsk(owner string) bool {
 	at := r.Position(owner)
-	return at < 0 || r.Value != "" || r.TurnIsDue() || at == 0 && r.admits(r.Queue[0].Permits)
+	if at < 0 {
+		return true
+	}
+	isItsTurn := at == 0 && r.admits(r.Queue[0].Permits)
+	return isItsTurn || r.TurnIsDue() || r.Value != ""
 }
 
 // Blocks reports whether holders, a cool-down or earlier waiters keep out an owner that holds nothing.
