@@ -65,8 +65,8 @@ func rateInALoop(tb testing.TB, dsn, name string, processes int) float64 {
 	return float64(grants.Load()) / length.Seconds()
 }
 
-// BenchmarkCrowd measures 100 processes on one lock, with durable commits. The goals are that all are served
-// once within 15 s, and that they reach half the rate of 10 processes in a loop.
+// BenchmarkCrowd measures 100 processes on one lock, with durable commits. It fails unless all are served
+// once within 15 s, and they reach half the rate of 10 processes in a loop. It needs the machine for itself.
 func BenchmarkCrowd(b *testing.B) {
 	for _, flavor := range []mysqlserver.Flavor{mysqlserver.MySQL, mysqlserver.MariaDB} {
 		b.Run(string(flavor), func(b *testing.B) {
@@ -84,6 +84,8 @@ func BenchmarkCrowd(b *testing.B) {
 			b.ReportMetric(few/float64(b.N), "grants/s-of-10")
 			b.ReportMetric(many/float64(b.N), "grants/s-of-100")
 			b.ReportMetric(many/few, "ratio")
+			assert.Less(b, slowest, 15*time.Second)
+			assert.GreaterOrEqual(b, many/few, 0.5, "%.0f and %.0f grants a second", few/float64(b.N), many/float64(b.N))
 		})
 	}
 }
