@@ -15,8 +15,10 @@ import (
 // time and the [guard.Label] of n. Pausing a paused job only confirms the pause, as is necessary after
 // a lost record. A name without a job's record, or with only that of [guard.OncePer], is a [guard.ErrInvalid].
 //
-// Due times that nobody has begun are recorded as paused and do not run later. [RunNow] and [Repeat]
-// still work. A replica whose release lacks Pause ignores a pause, and ends it at its next due time.
+// Due times inside the pause are recorded as paused. Earlier ones that nobody has begun are recorded as
+// [Missed], by a replica or at the latest by Resume. Neither kind runs later, since an operator may have done
+// the work by hand. [Repeat] runs them, and like [RunNow] it also works during a pause. A replica whose
+// release lacks Pause ignores a pause, and ends it at its next due time.
 func Pause(ctx context.Context, n guard.Name) error {
 	return edit(ctx, n, func(d *decision, label string) {
 		if !d.record.paused() {
@@ -34,29 +36,6 @@ func Resume(ctx context.Context, n guard.Name) error {
 		d.settlePause()
 		d.record.Job.Pause, d.record.Job.Resumed = runs.Pause{}, d.now
 	})
-}
-
-// settlePause records the due times of a pause that no replica was there for, so that none makes them up.
-func (d *decision) settlePause() {
-	for _, c := range d.record.Job.Cursors {
-		if !d.record.paused() || !reached(c.Next, d.now) {
-			continue
-		}
-		if known := restore(c); known.id != "" {
-			policy{}.settle(d, step{id: c.ID, calendar: known, after: c.After, until: d.now})
-		} else {
-			d.add(runs.Run{State: d.record.pausedState(), Missed: 1, AtLeast: true, FirstDue: c.Next, Due: d.now})
-		}
-		d.endRetry(d.record.Last().Due)
-	}
-}
-
-// pausedState is the state of a due time in a pause. One that may be over must raise an alert.
-func (r record) pausedState() runs.State {
-	if r.Job.Pause.Doubtful {
-		return runs.Missed
-	}
-	return runs.Paused
 }
 
 // edit changes the record of an existing job under its lock.

@@ -51,9 +51,8 @@ func (p policy) decide(r record, now time.Time) decision {
 	if p.atMostOnce && job.Open.Attempts > 0 {
 		job.Open, d.changed = runs.Open{}, true
 	}
-	if open := job.Open; active && open.Attempts == 0 && !open.Due.IsZero() && !p.mayBegin(&d, open.Due) { // Its start was taken back.
-		job.Open, d.changed = runs.Open{}, true
-		d.leaveOut(calendar{schedule: single(open.Due), zone: p.calendar.zone}, open.Due.Add(-1), open.Due, runs.Missed)
+	if due, ok := d.record.takenBack(); ok && !p.mayBegin(&d, due) {
+		d.dropTakenBack(runs.Missed, p.calendar.zone)
 	}
 	// The replica that chose the pause may have had another schedule, with a later next due time.
 	if active && (!job.Open.Due.IsZero() && job.Open.At.IsZero() || job.Open.Repeat && reached(earliest(job.Open.At, p.calendar.next(job.Open.Due)), now)) {
@@ -72,6 +71,19 @@ func (p policy) decide(r record, now time.Time) decision {
 		}
 	}
 	return d
+}
+
+// takenBack returns the due time that is open although no attempt of it has begun.
+func (r record) takenBack() (due time.Time, ok bool) {
+	open := r.Job.Open
+	return open.Due, open.Attempts == 0 && !open.Due.IsZero()
+}
+
+// dropTakenBack records that the due time of takenBack will not begin.
+func (d *decision) dropTakenBack(state runs.State, zone *time.Location) {
+	due := d.record.Job.Open.Due
+	d.record.Job.Open, d.changed = runs.Open{}, true
+	d.leaveOut(calendar{schedule: single(due), zone: zone}, due.Add(-1), due, state)
 }
 
 // takeOver records the end of an attempt whose holder has left without an outcome.
@@ -100,6 +112,7 @@ func abandoned(run runs.Run) runs.Run {
 // serve settles the due times of this replica's own schedule. stored is the record as it was read.
 func (p policy) serve(d *decision, stored record, inherited []runs.Cursor) {
 	job, own := d.record.Job, *d.record.cursor(p.calendar.id)
+	p.countEstimates(d, own)
 	s := step{id: own.ID, calendar: p.calendar, after: own.After, until: d.now, older: runs.Missed}
 	if p.lost(stored) && !p.known.after.IsZero() {
 		s.after = p.known.after
@@ -138,22 +151,18 @@ type step struct {
 // already covered, is begun by this decision, or gets an entry.
 func (p policy) settle(d *decision, s step) {
 	job, cursor := d.record.Job, d.record.cursor(s.id)
-	if d.record.paused() {
-		s.newest, s.older = d.record.pausedState(), d.record.pausedState()
-	}
 	newest := s.calendar.newest(s.after, s.until)
-	if !newest.IsZero() {
-		last, split := cmp.Or(s.newest, runs.Missed), newest.Add(-1)
-		switch {
-		case s.newest == "" && d.run.Due.IsZero() && newest.After(cursor.After) && !d.record.covers(newest) && p.mayBegin(d, newest):
-			// The due time stays open until its start is recorded. It replaces the retry of an older one.
-			d.run = runs.Open{Due: newest, Began: d.now}
-			job.Open = d.run
-		case last == s.older:
-			split = newest
-		}
-		d.leaveOut(s.calendar, s.after, split, s.older)
-		d.leaveOut(s.calendar, split, newest, last)
+	wanted := s.newest == "" && d.run.Due.IsZero() && newest.After(cursor.After)
+	switch {
+	case d.record.paused():
+		d.leaveOutPaused(s)
+	case wanted && !d.record.covers(newest) && p.mayBegin(d, newest):
+		// The due time stays open until its start is recorded. It replaces the retry of an older one.
+		d.run = runs.Open{Due: newest, Began: d.now}
+		job.Open = d.run
+		d.leaveOut(s.calendar, s.after, newest.Add(-1), s.older)
+	default:
+		d.leaveOutUpTo(s, newest)
 	}
 	after := latest(cursor.After, latest(s.after, newest))
 	// A starting replica also corrects Next, since the rules of the zone may have changed.
@@ -165,10 +174,25 @@ func (p policy) settle(d *decision, s step) {
 	}
 }
 
-// mayBegin reports whether the options allow a first attempt of due.
+// mayBegin reports whether a pause and the options allow a first attempt of due.
 func (p policy) mayBegin(d *decision, due time.Time) bool {
 	tooLate := p.catchUp > 0 && d.now.Sub(due) > p.catchUp
-	return !tooLate && (!p.atMostOnce || due.After(d.record.Job.Since))
+	inDoubt := p.atMostOnce && !due.After(d.record.Job.Since)
+	return !d.record.paused() && !tooLate && !inDoubt
+}
+
+// leaveOutUpTo records the due times of a step up to newest, which is one of them or zero.
+func (d *decision) leaveOutUpTo(s step, newest time.Time) {
+	if newest.IsZero() {
+		return
+	}
+	state := cmp.Or(s.newest, runs.Missed)
+	if state == s.older {
+		d.leaveOut(s.calendar, s.after, newest, state)
+		return
+	}
+	d.leaveOut(s.calendar, s.after, newest.Add(-1), s.older)
+	d.leaveOut(s.calendar, newest.Add(-1), newest, state)
 }
 
 // leaveOut records the due times in (after, until] that the record does not cover. Those that may
@@ -202,7 +226,9 @@ func (d *decision) leaveOut(c calendar, after, until time.Time, state runs.State
 // add records an entry for due times that were left out.
 func (d *decision) add(entry runs.Run) {
 	entry.Began, entry.Ended, d.changed = d.now, d.now, true
-	if last := d.record.Last(); entry.State == runs.Paused && last.State == runs.Paused { // A pause must not flush the history.
+	last := d.record.Last()
+	inThisPause := last.State == runs.Paused && !last.Due.Before(d.record.Job.Pause.At)
+	if entry.State == runs.Paused && inThisPause { // A pause must not flush the history.
 		entry.FirstDue, entry.Due = earliest(entry.FirstDue, last.FirstDue), latest(entry.Due, last.Due)
 		entry.Missed, entry.AtLeast = entry.Missed+last.Missed, entry.AtLeast || last.AtLeast
 		entry.Schedule = "" // It may now have the due times of several.

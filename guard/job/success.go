@@ -26,7 +26,7 @@ func (r *replica) verdict(rec record, due time.Time) error {
 	}
 	at := r.local(due).Format(time.RFC3339Nano)
 	switch {
-	case due.IsZero() || entry == nil && rec.paused():
+	case due.IsZero() || entry == nil && reached(rec.Job.Pause.At, due):
 		return nil
 	case entry == nil:
 		return fmt.Errorf("%w: %q has no run for %s; a new job runs only if it is less than a minute late, or within its catch-up", ErrNotSucceeded, r.name, at)
