@@ -46,7 +46,7 @@ func (r *replica) hold(ctx context.Context, decide func(record, time.Time) (deci
 		return result{err: err}
 	}
 	d.closed = append(d.closed, writtenBack(unstored, rec, d)...)
-	d.closed = withGivenUp(d.closed, rec.Job.Open, d.record)
+	d.closed = withGivenUp(d.closed, d.wasOpen, d.record)
 	if !d.run.Due.IsZero() {
 		return r.attempt(ctx, d, overrun.C)
 	}

@@ -16,10 +16,10 @@ import (
 // due meanwhile begins afterwards. To run a failed due time again, use [Repeat].
 func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due time.Time) error) error {
 	return runByHand(ctx, n, fn, false, func(_ *replica, d *decision) error {
-		if d.run.Due = d.now; d.record.blank && d.record.Format == 0 {
-			d.record.Job.Since = d.now
+		if d.record.blank && d.record.Format == 0 {
+			d.beginRecord(d.now)
 		}
-		d.record.blank = false
+		d.run.Due, d.record.blank = d.now, false
 		return nil
 	})
 }

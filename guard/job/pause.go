@@ -21,10 +21,12 @@ import (
 // release lacks Pause ignores a pause, and ends it at its next due time.
 func Pause(ctx context.Context, n guard.Name) error {
 	return edit(ctx, n, func(d *decision, label string) {
+		pause := d.record.Job.Pause
 		if !d.record.paused() {
-			d.record.Job.Pause = runs.Pause{By: runs.Shorten(label), At: d.now}
+			pause = runs.Pause{By: runs.Shorten(label), At: d.now}
 		}
-		d.record.Job.Pause.Doubtful = false
+		pause.Doubtful = false
+		d.setPause(pause)
 	})
 }
 
@@ -34,9 +36,23 @@ func Pause(ctx context.Context, n guard.Name) error {
 func Resume(ctx context.Context, n guard.Name) error {
 	return edit(ctx, n, func(d *decision, _ string) {
 		d.settlePause()
-		d.record.Job.Pause, d.record.Job.Resumed = runs.Pause{}, d.now
+		d.setPause(runs.Pause{})
 	})
 }
+
+// setPause records a call of Pause or Resume as later than the one before, also by a clock that is behind.
+// Otherwise a replica that remembers the earlier call would restore it.
+func (d *decision) setPause(pause runs.Pause) {
+	job := d.record.Job
+	stamp := latest(d.now, pauseChanged(job).Add(1))
+	job.Pause = pause
+	if pause.At.Before(stamp) {
+		job.Resumed = stamp
+	}
+}
+
+// pauseChanged returns when Pause or Resume was last called, or zero.
+func pauseChanged(job *runs.Job) time.Time { return latest(job.Pause.At, job.Resumed) }
 
 // edit changes the record of an existing job under its lock.
 func edit(ctx context.Context, n guard.Name, change func(d *decision, label string)) (err error) {
@@ -55,7 +71,7 @@ func edit(ctx context.Context, n guard.Name, change func(d *decision, label stri
 		}
 		d := takeOver(rec, r.clock.now())
 		change(&d, r.about.Label)
-		return r.commit(ctx, d.record, withGivenUp(d.closed, rec.Job.Open, d.record))
+		return r.commit(ctx, d.record, withGivenUp(d.closed, d.wasOpen, d.record))
 	})
 }
 

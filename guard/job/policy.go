@@ -13,7 +13,7 @@ import (
 //  1. Each due time of a schedule that was in use is begun, or has an entry that says why it was
 //     not: missed, replaced, paused or unknown. A cursor moves and leaves only in settle, which
 //     writes those entries. handover.go says what is due to the schedules of other deploys.
-//  2. After a lost record a replica writes back only what it has seen; see recall.go. The record
+//  2. After a lost record a replica writes back only what it has seen; see merge.go. The record
 //     says up to which time it may be incomplete, and AtMostOnce begins nothing up to that time.
 //  3. A job is healthy only if every schedule in use is being served. Status and a new deploy ask
 //     the same function, record.owed, whether a due time of another schedule is still waiting.
@@ -37,6 +37,7 @@ type decision struct {
 	now     time.Time
 	changed bool       // The record has to be saved.
 	closed  []runs.Run // the bad news that this decision has recorded
+	wasOpen runs.Open  // what was open before it, so that a due time which it gives up is reported
 	run     runs.Open  // the attempt to begin, if Due is set
 	wake    time.Time  // when to decide again if the record stays as it is; zero for never
 
@@ -88,7 +89,7 @@ func (d *decision) dropTakenBack(state runs.State, zone *time.Location) {
 
 // takeOver records the end of an attempt whose holder has left without an outcome.
 func takeOver(r record, now time.Time) decision {
-	d := decision{record: r.clone(), now: now}
+	d := decision{record: r.clone(), now: now, wasOpen: r.Job.Open}
 	if r.running() {
 		last := &d.record.Runs[0]
 		*last = abandoned(*last)

@@ -7,127 +7,137 @@ import (
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
+// This file says what a replica remembers of a record, and how the record that it reads next relates to
+// that. merge.go restores what is missing.
+
 const lostRecord = "the store lost the job's record"
 
 // memory is what a replica keeps of the last record that it saw. It is zero before the first.
 type memory struct {
 	seen  bool
 	after time.Time // the position of its own schedule; zero if no record has had it
-	last  runs.Run
-	job   runs.Job // without cursors
+	job   runs.Job  // without cursors
 
-	deleted bool // The last read found no record, but the trace that Forget leaves.
+	// These are the newest entry that is neither manual nor excused, and then the newest manual run after it.
+	// Either may be absent.
+	entries []runs.Run
+
+	forgottenAt time.Time // the Since of the last record that it saw begin after Forget
 }
 
-// remember keeps the facts that recall may have to write back.
+// remember keeps the facts that merge may have to restore.
 func (r *replica) remember(rec record) {
-	r.known.seen, r.known.last, r.known.job = true, rec.Outcome(), *rec.Job
-	r.known.job.Cursors = nil
+	m := &r.known
+	m.seen, m.entries, m.job = true, rec.lastEntries(), *rec.Job
+	m.job.Cursors = nil
 	if own := rec.cursor(r.calendar.id); own != nil {
-		r.known.after = own.After
+		m.after = own.After
+	}
+	if rec.Job.Forgotten {
+		m.forgottenAt = rec.Job.Since
 	}
 }
 
-// lost reports whether r does not descend from the record that this replica saw last.
+// learn adds what is new in a record that this replica is about to change. It learns nothing from a lost
+// one, since it has to recognize the loss again under the lock.
+func (r *replica) learn(stored record, now time.Time) {
+	if stored.blank || r.lost(stored) {
+		return
+	}
+	merged := decision{record: stored.clone(), now: now}
+	r.merge(&merged, stored)
+	r.remember(merged.record)
+}
+
+func (r record) lastEntries() (entries []runs.Run) {
+	scheduled := func(run runs.Run) bool { return !run.Manual && !run.Excused() }
+	if i := slices.IndexFunc(r.Runs, scheduled); i >= 0 {
+		entries = append(entries, r.Runs[i])
+	}
+	if last := r.Outcome(); last.Manual {
+		entries = append(entries, last)
+	}
+	return entries
+}
+
+// newest returns the newest remembered entry, or the zero Run.
+func (m memory) newest() runs.Run {
+	if len(m.entries) == 0 {
+		return runs.Run{}
+	}
+	return m.entries[len(m.entries)-1]
+}
+
+// lost reports whether due times may have begun that r does not know of, as far as this replica can tell.
 func (p policy) lost(r record) bool {
 	// Release 721cc7e drops Since, so its absence says nothing.
 	renewed := !r.Job.Since.IsZero() && !r.Job.Since.Equal(p.known.job.Since)
 	return p.known.seen && (r.blank || renewed || p.setBack(r))
 }
 
-// setBack reports whether the store has returned to an older record, as after a failover.
+// setBack reports whether the store has returned to a record from before a position or the end of an attempt,
+// as after a failover. A lost pause or manual run does not count, or AtMostOnce would skip a good due time.
 func (p policy) setBack(r record) bool {
-	own := r.cursor(p.calendar.id)
-	return own != nil && own.After.Before(p.known.after) || p.known.ahead(r, runs.Running)
+	return p.lostPosition(r) || slices.ContainsFunc(p.known.entries, r.stopsBefore)
 }
 
-// ahead reports whether the remembered attempt has ended, and r has only an earlier attempt of its due
-// time, or has the same one in one of the given states. The start of an attempt may be taken back, so
-// one that is still running proves nothing.
-func (m memory) ahead(r record, open ...runs.State) bool {
-	last, entry := m.last, r.entryOf(m.last.Due)
-	if entry == nil || entry.Attempt == 0 || !last.Scheduled() || last.State == runs.Running || last.State == entry.State && sameAttempt(last, *entry) {
+func (p policy) lostPosition(r record) bool {
+	own := r.cursor(p.calendar.id)
+	return own != nil && own.After.Before(p.known.after)
+}
+
+// stopsBefore reports whether r has an attempt of run's due time, but has not come as far as the end of run.
+func (r record) stopsBefore(run runs.Run) bool {
+	entry := r.entryOf(run.Due)
+	switch {
+	case !run.Scheduled() || !isEndedAttempt(run):
+		return false
+	case entry == nil || entry.Attempt == 0:
+		return false
+	case sameAttempt(*entry, run):
+		return entry.State == runs.Running
+	}
+	return precedes(*entry, run)
+}
+
+// forgets reports whether Forget has deleted the record that m is of.
+func (m memory) forgets(r record) bool {
+	return r.deleted || r.Job.Forgotten && !r.Job.Since.Equal(m.forgottenAt)
+}
+
+// mayBeOfFirstRelease reports whether release 721cc7e may have written r after the record that m is of. That
+// release drops Since, a pause and the trace of Forget, so what r lacks may have ended on purpose.
+func (p policy) mayBeOfFirstRelease(r record) bool {
+	m := p.known
+	if !r.Job.Since.IsZero() || !pauseChanged(r.Job).IsZero() {
 		return false
 	}
-	return entry.Attempt < last.Attempt && entry.Began.Before(last.Began) || sameAttempt(last, *entry) && slices.Contains(open, entry.State)
+	own := r.cursor(p.calendar.id)
+	advanced := own == nil || own.After.After(m.after)
+	hasNewerEntry := r.Last().Began.After(latest(m.newest().Began, pauseChanged(&m.job)))
+	return !m.job.Since.IsZero() || advanced || hasNewerEntry
 }
 
-func sameAttempt(a, b runs.Run) bool {
-	return a.Token == b.Token && a.Began.Equal(b.Began) && a.Due.Equal(b.Due)
-}
-
-// recall starts a record, and completes one that was lost from this replica's memory.
-// stored is the record as it was read.
+// recall starts a record, and completes one from this replica's memory. stored is the record as it was read.
 func (p policy) recall(d *decision, stored record) {
-	job, lost := d.record.Job, p.lost(stored)
+	isNew := stored.blank && !p.lost(stored)
 	switch {
-	case d.record.blank && !lost && d.record.Format != 0: // OncePer has kept the history.
-	case d.record.blank && !lost && (!p.atMostOnce || p.window > 0):
+	case isNew && stored.Format != 0: // OncePer has kept the history.
+	case isNew && (!p.atMostOnce || p.window > 0):
 		// This replica cannot tell a new job from a lost record, and a new job has to run.
-		job.Since, job.Forgotten = p.from.Add(-p.window), p.known.deleted
-	case d.record.blank || p.setBack(stored):
-		job.Since, job.Forgotten, d.changed = d.now, p.known.deleted, true
+		d.beginRecord(p.from.Add(-p.window))
+	case stored.blank, p.setBack(stored) && !p.known.forgets(stored):
+		d.beginRecord(d.now)
 	}
-	if d.record.blank = false; lost && !job.Forgotten {
-		p.known.writeBack(d, p.calendar)
-	}
+	d.record.blank, d.record.deleted = false, false
+	p.merge(d, stored)
 }
 
-// writeBack adds the facts that are newer than those in the record.
-func (m memory) writeBack(d *decision, c calendar) {
+// beginRecord notes that due times up to since may have begun under another record.
+func (d *decision) beginRecord(since time.Time) {
 	job := d.record.Job
-	if m.job.LastSuccess.After(job.LastSuccess) {
-		job.LastSuccess, d.changed = m.job.LastSuccess, true
+	job.Since, job.Forgotten, d.changed = since, d.record.deleted, true
+	if job.Forgotten { // Forget has also ended any pause, which a failover must not bring back.
+		job.Resumed = d.now
 	}
-	if latest(m.job.Pause.At, m.job.Resumed).After(latest(job.Pause.At, job.Resumed)) {
-		job.Pause, job.Resumed, d.changed = m.job.Pause, m.job.Resumed, true
-		job.Pause.Doubtful = d.record.paused()
-	}
-	// Dead and unknown are what others conclude from an attempt without an outcome.
-	if m.last.State != runs.Unknown && m.ahead(d.record, runs.Dead, runs.Unknown) {
-		isGuess := func(run runs.Run) bool { return sameAttempt(run, m.last) }
-		d.record.Runs, d.closed = slices.DeleteFunc(d.record.Runs, isGuess), slices.DeleteFunc(d.closed, isGuess)
-		if job.Open.Due.Equal(m.last.Due) {
-			job.Open = runs.Open{}
-		}
-	}
-	if job.Open.Due.IsZero() && m.stillOpen(d.record, c) {
-		job.Open, d.changed = m.job.Open, true
-	}
-	m.writeBackLast(d)
-}
-
-// stillOpen reports whether the remembered retry or interrupted run is still to be made. It is not if
-// the record has as recent an attempt of it, or has gone on to the next due time.
-func (m memory) stillOpen(r record, c calendar) bool {
-	open := m.job.Open
-	return !open.Due.IsZero() && !slices.ContainsFunc(r.Runs, func(run runs.Run) bool {
-		attempted := run.Due.Equal(open.Due) && run.Attempt > 0 && (run.Attempt >= open.Attempts || !run.Began.Before(m.last.Began))
-		attempted = attempted && (!run.Manual || run.State == runs.Succeeded) // A failed Repeat uses up no attempt.
-		return run.Scheduled() && !run.Excused() && (attempted || reached(c.next(open.Due), run.Due))
-	})
-}
-
-// writeBackLast puts the remembered outcome behind the entries that are newer. Only one for the same
-// due time makes it obsolete.
-func (m memory) writeBackLast(d *decision) {
-	last, position := m.last, 0
-	if !last.Begun() || last.Scheduled() && !last.Due.After(d.record.Job.Horizon) {
-		return
-	}
-	for i, run := range d.record.Runs {
-		later := !run.Began.Before(last.Began) && (run.Attempt > 0 || last.Attempt == 0)
-		if later && run.Spans(last.Due) {
-			return
-		}
-		if later || run.Due.After(last.Due) && !run.Excused() {
-			position = i + 1
-		}
-	}
-	if last.State == runs.Running {
-		last.State, last.Ended, last.Error = runs.Unknown, d.now, lostRecord
-		d.closed = append(d.closed, last)
-	}
-	d.record.Insert(position, last)
-	d.changed = true
 }

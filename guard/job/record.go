@@ -17,7 +17,8 @@ const keepRecord = 10 * 365 * 24 * time.Hour
 type record struct {
 	runs.Record
 
-	blank bool // Package job has not written it: the name has no value, or the record of OncePer.
+	blank   bool // Package job has not written it: the name has no value, or the record of OncePer.
+	deleted bool // The name has no value, but the trace that Forget leaves for a while.
 }
 
 func parse(name, value string) (record, error) {
@@ -33,7 +34,7 @@ func parse(name, value string) (record, error) {
 			stored.Job.Horizon = stored.Runs[i].Began.Add(min(maxEarly, stored.Runs[i].CoolDown/4))
 		}
 	}
-	return record{stored, blank}, nil
+	return record{Record: stored, blank: blank}, nil
 }
 
 func (r record) save(ctx context.Context, n guard.Name) error {

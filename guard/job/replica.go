@@ -103,10 +103,12 @@ func (r *replica) load(ctx context.Context) (record, error) {
 
 func (r *replica) parse(ctx context.Context, saved guard.Saved) (record, error) {
 	rec, err := parse(r.about.Name, saved.Value)
-	if err == nil {
-		r.confirm(ctx, rec)
+	if err != nil {
+		return record{}, err
 	}
-	return rec, err
+	rec.deleted = saved.Value == "" && saved.Version != guard.Version{}
+	r.confirm(ctx, rec)
+	return rec, nil
 }
 
 // saw takes note of a record that is in the store.
@@ -163,12 +165,9 @@ func (r *replica) look(ctx context.Context) result {
 	if ahead { // A forgotten record from the future must not come back.
 		r.from, r.known = now, memory{}
 	}
-	r.known.deleted = saved.Value == "" && saved.Version != guard.Version{}
 	d := r.decide(rec, now)
 	if r.wake = d.wake; d.changed || !d.run.Due.IsZero() {
-		if !rec.blank && !r.lost(rec) {
-			r.remember(rec)
-		}
+		r.learn(rec, now)
 		r.reportChecked(ctx, rec)
 		res := r.lock(ctx, rec)
 		held, ok := errors.AsType[*guard.HeldError](res.err)

@@ -15,8 +15,10 @@ type Job struct {
 	Since     time.Time `json:"since,omitzero"`
 	Forgotten bool      `json:"forgotten,omitempty"` // That one was deleted on purpose.
 
+	// The later one of Pause.At and Resumed orders the calls of Pause and Resume, so that no replica writes back
+	// an earlier one. A Pause also sets Resumed if its At would not be later than the call before.
 	Pause   Pause     `json:"pause,omitzero"`
-	Resumed time.Time `json:"resumed,omitzero"` // It keeps a replica from writing back a pause that is over.
+	Resumed time.Time `json:"resumed,omitzero"`
 }
 
 // Pause says who has paused a job, and when.

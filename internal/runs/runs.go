@@ -130,6 +130,9 @@ func (r *Record) Insert(i int, run Run) {
 	}
 }
 
+// Full reports whether another entry would drop one from the history.
+func (r Record) Full() bool { return len(r.Runs) >= maxRuns }
+
 // decisive reports whether entry i is the newest one for the newest due time that was not excused.
 func (r Record) decisive(i int) bool {
 	counts := func(run Run) bool { return run.Scheduled() && !run.Excused() }
