@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard/internal/recheck"
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 // core is what all Guards of one New share: the store, the queues of those who wait in
@@ -27,6 +28,7 @@ type core struct {
 	end                  context.CancelFunc
 	refusing             chan struct{} // It is closed once not even running work may make calls.
 	recheck              recheck.Func  // It is nil unless the store is a memstore, which refers to it weakly.
+	begun                runs.Begun    // Only package job uses it.
 
 	mu       sync.Mutex
 	alone    map[string]*call // A name is here while only one call uses it, and otherwise in queues.

@@ -2,12 +2,18 @@ package guard
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 // This file has what a verb outside this package, such as job.Run, needs beside Do and Save.
+
+func init() { //nolint:gochecknoinits // This gives package job a place in the Guard without an exported name.
+	runs.BegunOf = func(n fmt.Stringer) *runs.Begun { return &n.(Name).guard.begun }
+}
 
 // With returns the same name with its Guard's options changed by opts, and without the limit of
 // [Name.Wait]. A bad option is reported as by [Guard.Class].

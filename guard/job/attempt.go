@@ -80,6 +80,7 @@ func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.T
 	}
 	r.committed(ctx, begun, d.closed)
 	r.report(ctx, run, nil)
+	r.noteBegun(run.Due)
 
 	o := r.call(ctx, begun, d.run, overrun)
 	ended := r.ended(begun, d.run, o, r.clock.now())

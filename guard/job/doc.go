@@ -61,20 +61,22 @@
 //
 // # A lost record
 //
-// A replica that has seen the record writes back its position, the last outcome and success, a pending
-// retry or an interrupted run, and a pause. It cannot know what other replicas have done since its last
-// read, so it records those due times as [Unknown] and runs the newest of them, or none under [AtMostOnce].
-// It remembers only its own schedule, so the due times of another one stay unrecorded unless that still has
-// a replica.
+// A replica compares each record that it reads with what it has seen before, and writes back what is missing:
+// its position, the last success, the last outcome with a pending retry or an interrupted run, and a pause or
+// its end. That covers an empty store as well as an older record after a failover. Other entries of the history
+// stay lost. After [Forget] it writes nothing back, though it does not run its past due times again.
+//
+// If the record is gone, or lacks a due time or an outcome that the replica has seen, it cannot know what others
+// have done since its last read. So it records those due times as [Unknown] and runs the newest of them, or none
+// under [AtMostOnce]. It remembers only its own schedule, so the due times of another one stay unrecorded unless
+// that still has a replica.
 //
 // A pause that was written back may already be over. The job stays paused, but its state is Unknown and its
-// due times are Missed until [Pause] or [Resume] is called again. A pause that no replica has read yet is
-// lost.
+// due times are Missed until [Pause] or [Resume] is called again. A call of either that no replica has read
+// yet is lost.
 //
-// In these cases a due time may begin twice even under AtMostOnce:
-//
-//   - A process that starts after the loss takes the job for a new one, and so does each call of RunDue. On
-//     etcd that can also happen within the difference between the replicas' clocks.
-//   - A failover that loses writes returns to an older record. A replica notices that only if the record
-//     lacks a due time or an outcome that it has seen, which one that was cut off meanwhile has not.
+// A call of [RunDue] has seen nothing, and writes nothing back. Under AtMostOnce its Guard remembers the due
+// times that it has begun, and does not begin them again, even after Forget. AtMostOnce lists the cases
+// in which a due time may still begin twice. On etcd a new process may also begin one again that lies within the
+// difference between the replicas' clocks.
 package job

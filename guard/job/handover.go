@@ -75,6 +75,9 @@ func (p policy) start(r record) time.Time {
 	if recent.IsZero() || p.from.Sub(recent) >= time.Minute && r.standIn(p.calendar, recent) != nil {
 		return p.from
 	}
+	if p.begunBeforeForget(r, recent) {
+		return recent
+	}
 	return recent.Add(-1)
 }
 

@@ -20,9 +20,19 @@ type options struct {
 	requireSuccess bool
 }
 
-// AtMostOnce never begins a due time twice. An interrupted run is recorded as dead and stays
-// unfinished. If the store loses the record, a due time that may have begun is recorded as [Unknown],
-// except by a process that starts later and cannot know. AtMostOnce cannot be combined with [Retry] or [MaxInterruptions].
+// AtMostOnce does not begin a due time twice, as long as the store keeps the job's record. An interrupted
+// run is recorded as dead and stays unfinished. AtMostOnce cannot be combined with [Retry] or [MaxInterruptions].
+//
+// If the store loses the record, [Run] records each due time that may have begun as [Unknown]. [RunDue] does
+// so for the due times that it has begun under the same Guard, which remembers the last 8 for each of
+// the 10,000 jobs that it used last. In these cases a due time can still begin twice:
+//
+//   - A process that starts after the loss, or RunDue under another Guard, cannot know what has begun.
+//     A long [CatchUp] widens that risk, since RunDue then runs an older due time of a new job.
+//   - A failover loses the start of a run before a standby has read it. That standby begins the due time
+//     again, even if it was connected all the time and had found the lock held. It reads the record again
+//     about a second later, and a lock that was held does not prove that a run began. To treat it as
+//     proof would skip good runs.
 func AtMostOnce() Option {
 	return func(o *options) error { o.atMostOnce = true; return nil }
 }

@@ -29,6 +29,7 @@ type policy struct {
 	window time.Duration // So does the newest one that is less than this before from.
 	joined bool          // This replica has seen its schedule as the current one.
 	known  memory
+	starts runs.Starts // what earlier calls of RunDue have begun; see begun.go
 }
 
 // decision is what the holder of the lock has to do.
@@ -52,7 +53,10 @@ func (p policy) decide(r record, now time.Time) decision {
 	if p.atMostOnce && job.Open.Attempts > 0 {
 		job.Open, d.changed = runs.Open{}, true
 	}
-	if due, ok := d.record.takenBack(); ok && !p.mayBegin(&d, due) {
+	switch due, takenBack := d.record.takenBack(); {
+	case takenBack && p.hasBegun(due):
+		d.dropTakenBack(runs.Unknown, p.calendar.zone)
+	case takenBack && !p.mayBegin(&d, due):
 		d.dropTakenBack(runs.Missed, p.calendar.zone)
 	}
 	// The replica that chose the pause may have had another schedule, with a later next due time.
@@ -152,6 +156,7 @@ type step struct {
 // already covered, is begun by this decision, or gets an entry.
 func (p policy) settle(d *decision, s step) {
 	job, cursor := d.record.Job, d.record.cursor(s.id)
+	p.leaveOutBegun(d, s)
 	newest := s.calendar.newest(s.after, s.until)
 	wanted := s.newest == "" && d.run.Due.IsZero() && newest.After(cursor.After)
 	switch {

@@ -107,6 +107,7 @@ func (r *replica) parse(ctx context.Context, saved guard.Saved) (record, error) 
 		return record{}, err
 	}
 	rec.deleted = saved.Value == "" && saved.Version != guard.Version{}
+	r.recallBegun()
 	r.confirm(ctx, rec)
 	return rec, nil
 }

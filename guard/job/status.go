@@ -124,6 +124,7 @@ func Forget(ctx context.Context, n guard.Name) error {
 		if err := guard.Delete(runs.AsKeeper(ctx), n); err != nil {
 			return err
 		}
+		begunBy(n, clockOf(saved).now()).Forget(n.String())
 		guard.ReportJob(ctx, n, guard.JobEvent{Kind: guard.JobStopped})
 		return nil
 	})

@@ -1,0 +1,62 @@
+package job
+
+import (
+	"slices"
+	"time"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/runs"
+)
+
+// Each call of RunDue is a new replica. Under AtMostOnce its Guard therefore remembers the due times that it
+// has begun. It remembers nothing else, because a later call cannot tell a lost record from one that Forget
+// has deleted, and must not bring back the pause or the position of that.
+
+// usesGuardMemory reports whether this replica is a call of RunDue under AtMostOnce.
+func (p policy) usesGuardMemory() bool { return p.atMostOnce && p.window > 0 }
+
+// noteBegun is called just before the job's function.
+func (r *replica) noteBegun(due time.Time) {
+	if r.usesGuardMemory() {
+		runs.BegunOf(r.name).Add(r.about.Name, due)
+	}
+}
+
+// recallBegun is called for each record that is read, since another call may have begun a due time meanwhile.
+func (r *replica) recallBegun() {
+	if r.usesGuardMemory() {
+		r.starts = begunBy(r.name, r.clock.now()).Starts(r.about.Name)
+	}
+}
+
+// begunBy returns the memory of n's Guard, without the due times of n that a wrong clock has begun too
+// early. Forget has to make them due again.
+func begunBy(n guard.Name, now time.Time) *runs.Begun {
+	begun := runs.BegunOf(n)
+	begun.DropAfter(n.String(), now.Add(maxSkew))
+	return begun
+}
+
+func (p policy) hasBegun(due time.Time) bool { return slices.ContainsFunc(p.starts.Dues, due.Equal) }
+
+// begunBeforeForget reports whether r starts anew after Forget, and the Guard has begun the due time before.
+// That due time does not begin again, but is no news either.
+func (p policy) begunBeforeForget(r record, due time.Time) bool {
+	forgotten := r.Job.Forgotten || p.starts.Forgotten
+	return forgotten && len(r.Job.Cursors) == 0 && p.hasBegun(due)
+}
+
+// leaveOutBegun records the newest due time of a step that the Guard has begun and the record has lost.
+// Its outcome is unknown, and so is that of the due times before it.
+func (p policy) leaveOutBegun(d *decision, s step) {
+	var newest time.Time
+	for _, due := range p.starts.Dues {
+		inStep := due.After(s.after) && !due.After(s.until) && s.calendar.has(due)
+		if inStep && !d.record.covers(due) {
+			newest = latest(newest, due)
+		}
+	}
+	if !newest.IsZero() {
+		d.leaveOut(s.calendar, s.after, newest, runs.Unknown)
+	}
+}
