@@ -74,12 +74,19 @@ func (m memory) mergeAttempts(d *decision, stored record, c calendar, lost bool)
 		// A start may be taken back and a series may be counted anew, so their absence alone proves nothing.
 		if (lost || isEndedAttempt(run)) && stored.lacks(run) {
 			missing = append(missing, run)
-			d.dropGuesses(stored, run)
 		}
 	}
+	// What the record has from before one of these events is known to be over.
+	events := slices.Clip(missing)
+	if lost && !m.forgottenAt.IsZero() {
+		events = append(events, runs.Run{Due: m.forgottenAt, Began: m.forgottenAt})
+	}
+	for _, event := range events {
+		d.dropGuesses(stored, event)
+	}
 	switch {
-	case slices.ContainsFunc(missing, stored.openBefore):
-		d.record.Job.Open, d.wasOpen = m.job.Open, m.job.Open
+	case slices.ContainsFunc(events, stored.openBefore):
+		d.record.Job.Open, d.wasOpen, d.changed = m.job.Open, m.job.Open, true
 	case (lost || missing != nil) && d.record.Job.Open.Due.IsZero() && m.stillOpen(d.record, c):
 		d.record.Job.Open, d.changed = m.job.Open, true
 	}
@@ -172,7 +179,11 @@ func (d *decision) withLostOutcome(run runs.Run) runs.Run {
 // indexFor returns where run belongs in the history.
 func (r record) indexFor(run runs.Run) (index int) {
 	for i, other := range r.Runs {
-		if follows(other, run) || other.Due.After(run.Due) && !other.Excused() {
+		newer := follows(other, run) || other.Due.After(run.Due) && !other.Excused()
+		if run.Manual { // It may repeat a due time of any age.
+			newer = !other.Began.Before(run.Began)
+		}
+		if newer {
 			index = i + 1
 		}
 	}

@@ -27,16 +27,21 @@ func (f *fleet) resumeAt(offset string) {
 	require.NoError(f.t, job.Resume(f.t.Context(), f.member().name))
 }
 
-// rewrite changes the stored record, as another release would.
-func (f *fleet) rewrite(change func(*runs.Record)) {
+func (f *fleet) stored() runs.Record {
 	saved, err := guard.LoadSaved(f.t.Context(), f.member().name)
 	require.NoError(f.t, err)
 	record, ok := runs.Parse(saved.Value)
 	require.True(f.t, ok)
+	return record
+}
+
+// rewrite changes the stored record, as another release would.
+func (f *fleet) rewrite(change func(*runs.Record)) {
+	n, record := f.member().name, f.stored()
 	change(&record)
-	text, err := record.JSON()
-	require.NoError(f.t, err)
-	f.plant(string(text))
+	require.NoError(f.t, guard.Do(f.t.Context(), n, func(ctx context.Context) error {
+		return guard.Save(runs.AsKeeper(ctx), n, 24*time.Hour, record)
+	}))
 }
 
 func TestAPauseExcusesOnlyTheDueTimesInsideIt(t *testing.T) {

@@ -38,15 +38,14 @@ func (r *replica) remember(rec record) {
 	}
 }
 
-// learn adds what is new in a record that this replica is about to change. It learns nothing from a lost
-// one, since it has to recognize the loss again under the lock.
+// learn remembers a record that this replica is about to change, unless it has lost something. The replica has
+// to recognize that loss again under the lock.
 func (r *replica) learn(stored record, now time.Time) {
-	if stored.blank || r.lost(stored) {
-		return
-	}
 	merged := decision{record: stored.clone(), now: now}
 	r.merge(&merged, stored)
-	r.remember(merged.record)
+	if !stored.blank && !r.lost(stored) && !merged.changed {
+		r.remember(stored)
+	}
 }
 
 func (r record) lastEntries() (entries []runs.Run) {
@@ -102,7 +101,9 @@ func (r record) stopsBefore(run runs.Run) bool {
 
 // forgets reports whether Forget has deleted the record that m is of.
 func (m memory) forgets(r record) bool {
-	return r.deleted || r.Job.Forgotten && !r.Job.Since.Equal(m.forgottenAt)
+	// Since may be backdated, but Resumed is not.
+	unseen := !r.Job.Since.Equal(m.forgottenAt) && latest(r.Job.Since, r.Job.Resumed).After(m.forgottenAt)
+	return r.deleted || r.Job.Forgotten && unseen
 }
 
 // mayBeOfFirstRelease reports whether release 721cc7e may have written r after the record that m is of. That

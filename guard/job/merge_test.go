@@ -1,0 +1,196 @@
+package job_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/job"
+	"github.com/holdfast-go/holdfast/internal/runs"
+)
+
+// withoutSince makes the record one that release 721cc7e has started.
+func withoutSince(r *runs.Record) { r.Job.Since = time.Time{} }
+
+// eachOrigin runs a test on an hourly job at midnight, whose record this release or 721cc7e has started.
+func eachOrigin(t *testing.T, test func(t *testing.T, f *fleet, restart func())) {
+	t.Helper()
+	for name, change := range map[string]func(*runs.Record){"with Since": func(*runs.Record) {}, "without Since": withoutSince} {
+		t.Run(name, func(t *testing.T) {
+			inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
+				f.run(hourly, succeed).stop()
+				f.rewrite(change)
+				f.run(hourly, succeed, job.AtMostOnce())
+				test(t, f, restart)
+			})
+		})
+	}
+}
+
+// The job stayed paused for ever, which counts as healthy.
+func TestAFailoverDoesNotUndoAResumeThatAReplicaHasRead(t *testing.T) {
+	eachOrigin(t, func(t *testing.T, f *fleet, restart func()) {
+		f.pauseAt("1h1m")
+		failover := backUp(f, restart)
+		f.resumeAt("1h10m")
+		f.at("1h59m59s")
+		failover()
+		f.at("3h10m")
+		assert.Equal(t, []string{"01:00 succeeded 1", "02:00 succeeded 1", "03:00 succeeded 1"}, f.history())
+	})
+}
+
+func TestAFailoverDoesNotUndoAPauseThatAReplicaHasRead(t *testing.T) {
+	eachOrigin(t, func(t *testing.T, f *fleet, restart func()) {
+		f.at("1h1m")
+		failover := backUp(f, restart)
+		f.pauseAt("1h2m")
+		f.at("1h20m")
+		failover()
+		f.at("2h10m")
+		assert.Equal(t, []string{"01:00 succeeded 1", "02:00 missed 1"}, f.history())
+		assert.Equal(t, job.Unknown, f.status().State)
+	})
+}
+
+func TestALostManualRunComesBackAndCostsNoDueTime(t *testing.T) {
+	eachOrigin(t, func(t *testing.T, f *fleet, restart func()) {
+		failover := backUp(f, restart)
+		f.at("10m")
+		require.NoError(t, job.RunNow(t.Context(), f.member().name, succeed))
+		f.at("59m59s")
+		failover()
+		f.at("1h10m")
+		assert.Equal(t, []string{"00:10 succeeded 1", "01:00 succeeded 1"}, f.history())
+	})
+}
+
+func TestAPauseThatTheFirstReleaseHasEndedDoesNotComeBack(t *testing.T) {
+	eachOrigin(t, func(t *testing.T, f *fleet, _ func()) {
+		f.pauseAt("1m")
+		f.at("20m")
+		f.rewrite(func(r *runs.Record) {
+			now := time.Now().UTC()
+			r.Add(runs.Run{State: runs.Succeeded, Due: now, Began: now, Ended: now, Attempt: 1, Manual: true})
+			r.Job = &runs.Job{Cursors: r.Job.Cursors, LastSuccess: now}
+		})
+		f.at("1h10m")
+		assert.Equal(t, []string{"01:00"}, f.called())
+	})
+}
+
+func TestAPauseOfAnOutdatedRecordOutranksTheResumeThatItHasLost(t *testing.T) {
+	eachOrigin(t, func(t *testing.T, f *fleet, restart func()) {
+		f.pauseAt("1m")
+		failover := backUp(f, restart)
+		f.resumeAt("10m")
+		f.at("21m")
+		failover()
+		f.pauseAt("22m")
+		f.at("1h10m")
+		assert.Equal(t, job.Paused, f.status().State)
+		assert.Empty(t, f.called())
+	})
+}
+
+func TestADueTimeThatWasExcusedAfterALostResumeIsMissed(t *testing.T) {
+	inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
+		witness := f.run(hourly, succeed)
+		f.pauseAt("1m")
+		f.at("1h1m")
+		failover := backUp(f, restart)
+		f.resumeAt("1h10m")
+		f.at("1h20m")
+		witness.cut.Store(true)
+		failover()
+		f.run(hourly, succeed)
+		f.at("2h10m")
+		witness.cut.Store(false)
+		f.at("3h10m")
+		assert.Equal(t, []string{"01:00 paused 1", "02:00 missed 1", "03:00 succeeded 1"}, f.history())
+	})
+}
+
+// etcd has no clock, so each caller stamps the record with its own.
+func TestTheLastOfPauseAndResumeStandsWhateverTheClocksSay(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.run(hourly, succeed)
+		fast, slow := f.member(), f.member()
+		fast.skew.Store(int64(14 * time.Minute))
+		slow.skew.Store(int64(-14 * time.Minute))
+		for _, call := range []struct {
+			at     string
+			by     *member
+			paused bool
+		}{{"16m", fast, true}, {"22m", slow, false}, {"28m", slow, true}, {"34m", fast, false}, {"40m", slow, false}, {"46m", slow, true}} {
+			f.at(call.at)
+			if call.paused {
+				require.NoError(t, job.Pause(t.Context(), call.by.name))
+			} else {
+				require.NoError(t, job.Resume(t.Context(), call.by.name))
+			}
+			time.Sleep(nextRead)
+			want := map[bool]job.State{true: job.Paused, false: job.Scheduled}[call.paused]
+			assert.Equal(t, want, f.status().State, call.at)
+		}
+	})
+}
+
+func TestTheResumeOfAnOlderReleaseStandsThoughItsClockIsBehind(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.run(hourly, succeed)
+		f.pauseAt("10m")
+		f.at("16m")
+		f.rewrite(func(r *runs.Record) { r.Job.Pause, r.Job.Resumed = runs.Pause{}, f.start.Add(9*time.Minute) })
+		f.at("1h10m")
+		assert.Equal(t, []string{"01:00"}, f.called())
+	})
+}
+
+func TestASuccessByAWrongClockIsNotRestoredOverALaterOne(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.run(hourly, succeed)
+		wrong := f.member()
+		wrong.skew.Store(int64(24 * time.Hour))
+		require.NoError(t, job.RunNow(t.Context(), wrong.name, succeed))
+		f.at("10m")
+		require.NoError(t, job.RunNow(t.Context(), f.member().name, succeed))
+		f.at("20m")
+		assert.WithinDuration(t, f.start.Add(10*time.Minute), f.status().LastSuccess, 0)
+	})
+}
+
+func TestAManualRunThatHasLeftTheHistoryCausesNoWrite(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		n := f.run(hourly, succeed).name
+		f.at("1h1m")
+		require.NoError(t, job.RunNow(t.Context(), n, succeed))
+		f.at("1h11m")
+		for range 20 {
+			time.Sleep(time.Second)
+			require.NoError(t, job.RunNow(t.Context(), n, succeed))
+		}
+		before, err := guard.LoadSaved(t.Context(), n)
+		require.NoError(t, err)
+		f.at("1h30m")
+		after, err := guard.LoadSaved(t.Context(), n)
+		require.NoError(t, err)
+		assert.Equal(t, before.Version, after.Version)
+	})
+}
+
+func TestARunThatAnOlderRecordShowsInProgressIsNeitherRepeatedNorReportedAgain(t *testing.T) {
+	inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
+		f.run(hourly, takes(time.Minute))
+		f.at("1h30s")
+		failover := backUp(f, restart)
+		f.at("2h10m")
+		failover()
+		f.at("2h30m")
+		assert.Equal(t, []string{"01:00 unknown 1", "02:00 succeeded 1"}, f.history())
+		assert.Empty(t, append(f.reported(guard.JobDied), f.reported(guard.JobAbandoned)...))
+	})
+}
