@@ -21,10 +21,8 @@ const (
 func (p policy) join(d *decision) (inherited []runs.Cursor) {
 	job, id := d.record.Job, p.calendar.id
 	deploy := !p.joined && d.record.current().ID != id
-	// Each call of RunDue is a starting replica, so callers that take turns have to give each other time.
-	inTurns := p.window > 0 && d.record.cursor(id) != nil
 	for _, c := range job.Cursors {
-		if deploy && c.ID != id && (!inTurns || !retireAt(c).After(d.now)) && !d.record.owed(c, d.now).IsZero() {
+		if deploy && c.ID != id && p.inherits(d, c) {
 			inherited = append(inherited, c)
 		}
 	}
@@ -46,6 +44,21 @@ func (p policy) join(d *decision) (inherited []runs.Cursor) {
 		p.settle(d, step{id: id, calendar: p.calendar, after: after, until: first, newest: runs.Replaced, older: runs.Replaced})
 	}
 	return inherited
+}
+
+// inherits reports whether a starting replica takes over the waiting due times of another schedule.
+func (p policy) inherits(d *decision, other runs.Cursor) bool {
+	waiting, own := d.record.owed(other, d.now), d.record.cursor(p.calendar.id)
+	switch {
+	case waiting.IsZero():
+		return false
+	case p.window == 0 || own == nil:
+		return true
+	}
+	// Each call of RunDue is a starting replica, so callers that take turns have to give each other time. That
+	// does not hold for a due time from before a schedule that has only been announced, and has taken none yet.
+	beforeDeploy := !p.calendar.has(own.After) && !waiting.After(own.After)
+	return beforeDeploy || !retireAt(other).After(d.now)
 }
 
 // announce adds this replica's schedule behind the others, and leaves the rest of join for later. Its

@@ -1,7 +1,9 @@
 package job_test
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -53,5 +55,22 @@ func TestRollbackToCallersOfRunDueIsNoAlarm(t *testing.T) {
 		}
 		f.at("20h")
 		assert.Equal(t, job.Succeeded, f.status().State)
+	})
+}
+
+// The repeat put the new schedule into the record, so the next call took it for one that takes turns with
+// the old one. The due times of the downtime were then recorded as replaced, which is healthy.
+func TestADeployOfRunDueThatBeginsWithARepeatAccountsForTheDowntime(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		ctx, stop := context.WithCancel(t.Context())
+		_, err := job.RunDue(ctx, f.member().name, cronIn(t, "0 * * * *", "UTC"), func(context.Context, time.Time) error {
+			stop()
+			return context.Canceled
+		})
+		require.ErrorIs(t, err, context.Canceled)
+		for _, at := range []string{"2h18m", "2h20m"} {
+			f.call(at, cronIn(t, "30 * * * *", "UTC"))
+		}
+		assert.Equal(t, []string{"00:00 dead 1", "00:00 succeeded 2", "01:00 missed 1", "02:00 succeeded 1"}, f.history())
 	})
 }
