@@ -43,9 +43,11 @@ var incidents = []struct {
 
 	{"pause", (*world).pauseAWhile},
 	{"pause of an interrupted run", (*world).pauseInterrupted},
+	{"pause after downtime", (*world).pauseAfterDowntime},
 
 	{"lost record", (*world).loseRecord},
 	{"older record", (*world).setRecordBack},
+	{"record from before a Resume", (*world).loseResume},
 	{"lost record and runner", (*world).loseRecordAndRunner},
 	{"lost record, one stale survivor", (*world).loseRecordAndWitnesses},
 }

@@ -48,6 +48,9 @@ func (l *ledger) judgeDue(due time.Time) {
 	} else if during(l.pauses, due) {
 		l.check(entries[0].State == job.Paused, due, "the due time is %s in a pause", entries[0].State)
 	}
+	if during(l.beforePauses, due) && has(l.required, due) {
+		l.check(entries[0].State == job.Missed, due, "the due time is %s, although it was waiting when a pause began", entries[0].State)
+	}
 	for _, c := range calls {
 		l.check(!within(l.pauses, -1, c.began.Add(-1), c.began), due, "a run begins in a pause, at %v", c.began)
 	}
@@ -88,7 +91,8 @@ func (l *ledger) judgeEntries(due time.Time, entries []*entry, calls []call) {
 		l.check(len(calls) == 0, due, "the due time ran, and is recorded as %s", state)
 		switch state {
 		case job.Missed:
-			l.check(!required || within(l.blocked, recovery, due, l.next(due)), due, "the due time is missed, although it could have begun before the next")
+			hindered := within(l.blocked, recovery, due, l.next(due)) || during(l.beforePauses, due)
+			l.check(!required || hindered, due, "the due time is missed, although it could have begun before the next")
 		case job.Paused:
 			l.check(!required || during(l.pauses, due), due, "the due time is paused outside a pause")
 		default:

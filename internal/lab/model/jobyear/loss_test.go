@@ -70,16 +70,32 @@ func (w *world) loseRecord() {
 // setRecordBack plays a failover to a store that is some due times behind.
 func (w *world) setRecordBack() {
 	w.prepareLoss()
-	old, err := guard.LoadSaved(w.Context(), w.operator)
-	require.NoError(w, err)
+	failover := w.backUp()
 	back := span{w.now(), offGrid(w.upcoming(1 + w.random.IntN(3)))}
 	w.setBacks = append(w.setBacks, back)
 	w.sleepUntil(back.to)
-	w.awaitWriteBack(w.lose(func() {
+	w.awaitWriteBack(w.lose(failover))
+}
+
+// backUp returns a function that puts the record back as it is now.
+func (w *world) backUp() (failover func()) {
+	old, err := guard.LoadSaved(w.Context(), w.operator)
+	require.NoError(w, err)
+	return func() {
 		require.NoError(w, guard.Do(w.Context(), w.operator, func(ctx context.Context) error {
 			return guard.Save(runs.AsKeeper(ctx), w.operator, 10*365*24*time.Hour, json.RawMessage(old.Value))
 		}))
-	}))
+	}
+}
+
+// loseResume plays a failover to the last record of a pause, after the replicas have read its end.
+func (w *world) loseResume() {
+	w.prepareLoss()
+	require.NoError(w, job.Pause(w.Context(), w.operator))
+	failover := w.backUp()
+	require.NoError(w, job.Resume(w.Context(), w.operator))
+	time.Sleep(noticed)
+	w.awaitWriteBack(w.lose(failover))
 }
 
 // loseRecordAndRunner leaves an open attempt that only the other replicas know of.

@@ -49,3 +49,13 @@ func (w *world) pauseInterrupted() {
 		w.startAll()
 	})
 }
+
+// pauseAfterDowntime pauses a job whose due times are waiting, with or without replicas in the pause.
+func (w *world) pauseAfterDowntime() {
+	w.leaveGrid()
+	down := w.now()
+	w.killNow()
+	w.block(offGrid(w.later()))
+	w.beforePauses = append(w.beforePauses, span{down, w.now()})
+	w.pause([]func(){func() {}, w.startAll}[w.random.IntN(2)])
+}

@@ -94,6 +94,7 @@ type world struct {
 	uses               []use
 	disturbed, blocked []span
 	pauses             []span
+	beforePauses       []span // from the start of downtime until a pause
 	unconfirmed        []span // of a pause, from a lost record until the operator pauses the job again
 	polls              []span // Replicas called RunDue.
 	setBacks           []span // The record returned from the end of the span to its start.
