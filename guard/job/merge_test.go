@@ -194,3 +194,22 @@ func TestARunThatAnOlderRecordShowsInProgressIsNeitherRepeatedNorReportedAgain(t
 		assert.Empty(t, append(f.reported(guard.JobDied), f.reported(guard.JobAbandoned)...))
 	})
 }
+
+// An interrupted run comes before everything else in a decision, and the replica then forgot its position.
+func TestAPositionComesBackAlsoWhileARunIsToBeRepeated(t *testing.T) {
+	inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
+		stopped := f.run(hourly, takes(time.Hour))
+		f.at("1h1m")
+		stopped.stop()
+		failover := backUp(f, restart)
+		f.pauseAt("1h2m")
+		witness := f.run(hourly, succeed)
+		f.at("2h1m")
+		witness.cut.Store(true)
+		failover()
+		f.resumeAt("2h2m")
+		witness.cut.Store(false)
+		f.at("2h30m")
+		assert.Equal(t, []string{"01:00", "01:00"}, f.called())
+	})
+}

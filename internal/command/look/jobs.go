@@ -24,7 +24,8 @@ Flags:
   --check    exit with 1 if a job needs attention, or if PATTERN is given (other
              than "*") and no such job has a record
   --pause    wait for a run in progress, then begin no other until --resume. Due
-             times in the pause are recorded as paused, and do not run later.
+             times in the pause are recorded as paused, and those that were already
+             waiting as missed. Only "holdfast job --repeat" runs them later.
   --label TEXT  who pauses the job, and why; default user@host
   --wait D   how long --pause, --resume and --forget wait for a run in progress;
              default: no limit, and 5 s for --forget

@@ -142,6 +142,16 @@ func TestAJobIsPausedAndResumed(t *testing.T) {
 	})
 }
 
+func TestAShortPauseDoesNotHideThatAJobWasOverdue(t *testing.T) {
+	withJobs(t, func(t *testing.T, s jobStore) {
+		s.runDue("report", nil)
+		time.Sleep(3 * time.Hour)
+		s.exits(0, "jobs --pause report")
+		s.exits(0, "jobs --resume report")
+		assert.Contains(t, s.exits(1, "jobs --check"), "report (missed)")
+	})
+}
+
 func TestJobsRefusesFlagsThatDoNotGoTogether(t *testing.T) {
 	for flags, says := range map[string]string{
 		"--pause --resume a":   "--pause and --resume exclude each other",
