@@ -116,25 +116,21 @@ func TestADueTimeThatWasExcusedAfterALostResumeIsMissed(t *testing.T) {
 
 // etcd has no clock, so each caller stamps the record with its own.
 func TestTheLastOfPauseAndResumeStandsWhateverTheClocksSay(t *testing.T) {
-	inFleet(t, func(t *testing.T, f *fleet) {
+	inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
 		f.run(hourly, succeed)
-		fast, slow := f.member(), f.member()
-		fast.skew.Store(int64(14 * time.Minute))
-		slow.skew.Store(int64(-14 * time.Minute))
-		for _, call := range []struct {
-			at     string
-			by     *member
-			paused bool
-		}{{"16m", fast, true}, {"22m", slow, false}, {"28m", slow, true}, {"34m", fast, false}, {"40m", slow, false}, {"46m", slow, true}} {
-			f.at(call.at)
-			if call.paused {
-				require.NoError(t, job.Pause(t.Context(), call.by.name))
-			} else {
-				require.NoError(t, job.Resume(t.Context(), call.by.name))
+		for i, skew := range []time.Duration{14 * time.Minute, 0, 0, 14 * time.Minute, 0} {
+			operator, failover := f.member(), backUp(f, restart)
+			operator.skew.Store(int64(skew))
+			call, paused := job.Resume, i%2 == 0
+			if paused {
+				call = job.Pause
 			}
+			require.NoError(t, call(t.Context(), operator.name))
 			time.Sleep(nextRead)
-			want := map[bool]job.State{true: job.Paused, false: job.Scheduled}[call.paused]
-			assert.Equal(t, want, f.status().State, call.at)
+			assert.Equal(t, paused, !f.status().PausedAt.IsZero(), "call %d", i)
+			failover()
+			time.Sleep(nextRead)
+			assert.Equal(t, paused, !f.status().PausedAt.IsZero(), "call %d, after a failover", i)
 		}
 	})
 }
