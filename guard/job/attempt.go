@@ -88,6 +88,7 @@ func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.T
 	if unsaved := r.persist(ctx, ended, nil); unsaved != nil {
 		r.unsaved, r.unconfirmed = &amendment{run.Token, ended}, news
 		r.remember(ended) // If the store has lost the record, this replica alone knows the outcome.
+		r.known.unsaved = true
 		unsaved = fmt.Errorf("job: the outcome of %q is not recorded: %w", r.name, unsaved)
 		if o.err != nil && !overran(ctx) { // No other replica can report this error and its stack.
 			guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobBlocked, Err: errors.Join(unsaved, o.err)})

@@ -95,11 +95,12 @@ func TestForgetWinsOverTheMemoryOfRunDue(t *testing.T) {
 		sameGuard bool
 		nextCall  string
 		history   []string
+		says      string // under RequireSuccess
 	}{
-		"by another Guard, a minute before": {false, "2h31m", nil},
-		"by the same Guard, an hour before": {true, "3h30m", nil},
+		"by another Guard, a minute before": {false, "2h31m", nil, "before Forget"},
+		"by the same Guard, an hour before": {true, "3h30m", nil, "before Forget"},
 		// The trace of Forget has expired, so this looks like a lost record.
-		"by another Guard, an hour before": {false, "3h30m", []string{"02:00 unknown 1"}},
+		"by another Guard, an hour before": {false, "3h30m", []string{"02:00 unknown 1"}, "is unknown"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inFleet(t, func(t *testing.T, f *fleet) {
@@ -116,6 +117,8 @@ func TestForgetWinsOverTheMemoryOfRunDue(t *testing.T) {
 				assert.Zero(t, f.status().PausedAt)
 				assert.Zero(t, f.status().LastSuccess)
 				assert.Equal(t, tc.history, f.history())
+				_, err := job.RunDue(t.Context(), n, twoHourly, succeed, job.AtMostOnce(), job.RequireSuccess())
+				require.ErrorContains(t, err, tc.says)
 				assert.True(t, f.callOnce(n, "4h", twoHourly))
 			})
 		})

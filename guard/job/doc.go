@@ -51,7 +51,8 @@
 //     by a new replica a minute later, or is Missed.
 //
 // A record holds 8 schedules. Of a custom schedule other replicas know only the next due time, so they
-// account for that one alone, and Repeat needs to be told the due times inside a missed series.
+// account for that one alone, and Repeat needs to be told the due times inside a missed series. The same
+// holds for [Resume], so the later due times before a pause count as paused until a replica has listed them.
 //
 // Under RunDue the record changes only when somebody calls. After an aborted canary, or a change that costs
 // a run, the job is [Overdue] until the next call. If all callers stop just after a canary, it is not

@@ -94,9 +94,6 @@ func (r record) lastUnfinished(n guard.Name) (newest time.Time, err error) {
 			continue
 		}
 		due := run.Due
-		if isEstimate(run) {
-			due = run.FirstDue
-		}
 		c, listed := r.dueTimesOf(run)
 		for listed && due.After(run.First()) && r.succeeded(due) {
 			due = latest(run.First(), c.newest(run.First(), due.Add(-1)))

@@ -2,6 +2,7 @@ package job
 
 import (
 	"slices"
+	"time"
 
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
@@ -19,6 +20,9 @@ func (p policy) merge(d *decision, stored record) {
 	}
 	p.mergePosition(d)
 	m.mergePause(d, p.calendar)
+	if m.unsaved && !lost { // Another replica has closed the attempt and reported that, so it stands.
+		return
+	}
 	m.mergeSuccess(d)
 	m.mergeAttempts(d, stored, p.calendar, lost)
 }
@@ -50,10 +54,14 @@ func (m memory) mergePause(d *decision, c calendar) {
 		job.Pause.Doubtful = true
 		return
 	}
-	// A replica that had not read the end of the pause may have excused later due times.
+	// A replica that had not read the end of the pause may have excused later due times. They are missed,
+	// unless they are known to be dealt with.
 	wronglyExcused := func(run runs.Run) bool { return run.State == runs.Paused && run.Due.After(job.Resumed) }
 	if i := slices.IndexFunc(d.record.Runs, wronglyExcused); i >= 0 {
-		d.recount(i, c, job.Resumed, runs.Paused, runs.Missed)
+		d.replaceEntry(i, func(after, until time.Time) {
+			d.leaveOut(c, after, job.Resumed, runs.Paused)
+			d.leaveOut(c, latest(after, latest(job.Resumed, m.after)), until, runs.Missed)
+		})
 	}
 }
 

@@ -159,8 +159,10 @@ func TestNothingThatAReplicaHasReadIsLostWithAnyEarlierRecord(t *testing.T) {
 func TestForgetWinsOverWhatReplicasRemember(t *testing.T) {
 	starters := map[string]func(*story){
 		"a replica": func(*story) {},
-		"RunNow":    func(s *story) { require.ErrorIs(s.t, job.RunNow(s.t.Context(), s.member().name, failing), assert.AnError) },
-		"RunDue":    func(s *story) { s.call(time.Since(s.start).String(), hourly) },
+		"RunNow": func(s *story) {
+			require.ErrorIs(s.t, job.RunNow(s.t.Context(), s.member().name, failing), assert.AnError)
+		},
+		"RunDue": func(s *story) { s.call(time.Since(s.start).String(), hourly) },
 	}
 	random := seeded.New()
 	for range tier.Size(10) {

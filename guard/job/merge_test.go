@@ -1,6 +1,7 @@
 package job_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/internal/runs"
+	"github.com/holdfast-go/holdfast/retry"
 )
 
 // withoutSince makes the record one that release 721cc7e has started.
@@ -111,6 +113,64 @@ func TestADueTimeThatWasExcusedAfterALostResumeIsMissed(t *testing.T) {
 		witness.cut.Store(false)
 		f.at("3h10m")
 		assert.Equal(t, []string{"01:00 paused 1", "02:00 missed 1", "03:00 succeeded 1"}, f.history())
+	})
+}
+
+func TestADueTimeThatHasRunIsNotMissedAfterALostResume(t *testing.T) {
+	inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
+		witness := f.run(hourly, succeed)
+		f.pauseAt("1m")
+		failover := backUp(f, restart)
+		f.resumeAt("10m")
+		f.at("2h10m")
+		witness.cut.Store(true)
+		failover()
+		f.run(hourly, succeed)
+		witness.cut.Store(false)
+		f.at("2h30m")
+		assert.Equal(t, []string{"02:00 succeeded 1"}, f.history())
+		assert.Zero(t, f.reportedMissed())
+	})
+}
+
+// The runner used to return, replace the record of its death, and report a second outcome.
+func TestAnOutcomeThatWasNeverSavedDoesNotReopenAnAbandonedRun(t *testing.T) {
+	for name, result := range map[string]error{"success": nil, "failure": assert.AnError} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, func(t *testing.T, f *fleet) {
+				opts := []job.Option{job.MaxInterruptions(1), job.Retry(retry.Constant(time.Minute))}
+				runner := f.run(hourly, func(context.Context, time.Time) error {
+					time.Sleep(5 * time.Second)
+					return result
+				}, opts...)
+				f.at("1h1s")
+				runner.cut.Store(true)
+				f.run(hourly, succeed, opts...)
+				f.at("1h5m")
+				runner.cut.Store(false)
+				f.at("1h30m")
+				assert.Equal(t, []string{"01:00 dead 1"}, f.history())
+				assert.Empty(t, append(f.reported(guard.JobSucceeded), f.reported(guard.JobFailed)...))
+			})
+		})
+	}
+}
+
+func TestABackupOfAJobThatWasOnceForgottenIsNoNewForget(t *testing.T) {
+	inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
+		earlier := f.run(hourly, succeed)
+		require.NoError(t, job.Forget(t.Context(), earlier.name))
+		f.at("10m")
+		earlier.stop()
+		restore := backUp(f, restart)
+		f.at("11m")
+		restart()
+		f.run(hourly, succeed)
+		f.pauseAt("12m")
+		f.at("20m")
+		restore()
+		f.at("1h10m")
+		assert.Empty(t, f.called())
 	})
 }
 

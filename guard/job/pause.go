@@ -17,8 +17,9 @@ import (
 //
 // Due times inside the pause are recorded as paused. Earlier ones that nobody has begun are recorded as
 // [Missed], by a replica or at the latest by Resume. Neither kind runs later, since an operator may have done
-// the work by hand. [Repeat] runs them, and like [RunNow] it also works during a pause. A replica whose
-// release lacks Pause ignores a pause, and ends it at its next due time.
+// the work by hand. [Repeat] runs them, and like [RunNow] it also works during a pause. If the store has no
+// clock, that of the caller says when the pause begins. A replica whose release lacks Pause ignores a pause,
+// and ends it at its next due time.
 func Pause(ctx context.Context, n guard.Name) error {
 	return edit(ctx, n, func(d *decision, label string) {
 		pause := d.record.Job.Pause

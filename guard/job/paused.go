@@ -47,23 +47,30 @@ func (d *decision) settlePause() {
 		if waited {
 			s.newest, s.older = runs.Missed, runs.Missed
 		}
-		switch listed := s.calendar.id != ""; {
-		case listed:
+		if listed := s.calendar.id != ""; listed {
 			policy{}.settle(d, s)
-		case waited:
-			d.estimateMissed(c)
-		default:
-			d.add(runs.Run{State: runs.Paused, Missed: 1, AtLeast: true, FirstDue: c.Next, Due: d.now})
+		} else {
+			d.leaveUncounted(c, waited)
 		}
 		d.endRetry(latest(c.Next, d.record.cursor(c.ID).After))
 	}
 }
 
-// estimateMissed covers the due times of a custom schedule up to now, of which an operator knows only the
-// first. The entry has the start of the pause in Began, so that a replica can count them and report the missed ones.
-func (d *decision) estimateMissed(c runs.Cursor) {
-	entry := runs.Run{State: runs.Missed, Missed: 1, AtLeast: true, FirstDue: c.Next, Due: d.now, Began: d.excusedFrom(), Ended: d.now}
-	samePause := func(run runs.Run) bool { return estimates(run, c) && run.Began.Equal(entry.Began) }
+// uncounted marks the entries of leaveUncounted, and is part of the stored format.
+const uncounted = "no replica has counted these due times yet"
+
+// leaveUncounted covers the due times of a custom schedule up to now, of which an operator knows only the first.
+// The entry has the start of the pause in Began, so that a replica can tell the missed ones from the others.
+// It says paused meanwhile, since its Due is no due time and Repeat must not select that.
+func (d *decision) leaveUncounted(c runs.Cursor, waited bool) {
+	if waited {
+		d.leaveOut(restore(c), c.After, c.Next, runs.Missed)
+	}
+	entry := runs.Run{
+		State: runs.Paused, Error: uncounted, Missed: 1, AtLeast: true,
+		FirstDue: c.Next, Due: d.now, Began: d.excusedFrom(), Ended: d.now,
+	}
+	samePause := func(run runs.Run) bool { return isUncounted(run, c) && run.Began.Equal(entry.Began) }
 	if i := slices.IndexFunc(d.record.Runs, samePause); i >= 0 {
 		d.record.Runs[i] = entry
 	} else {
@@ -72,30 +79,29 @@ func (d *decision) estimateMissed(c runs.Cursor) {
 	d.changed = true
 }
 
-// isEstimate reports whether estimateMissed has made the entry. Its Due is then no due time.
-func isEstimate(run runs.Run) bool { return run.State == runs.Missed && run.AtLeast && run.Missed == 1 }
-
-func estimates(run runs.Run, c runs.Cursor) bool {
-	return isEstimate(run) && run.FirstDue.Equal(c.Next)
+func isUncounted(run runs.Run, c runs.Cursor) bool {
+	return run.State == runs.Paused && run.Error == uncounted && run.FirstDue.Equal(c.Next)
 }
 
-// countEstimates replaces the estimates for this replica's schedule, beginning with the oldest pause.
-func (p policy) countEstimates(d *decision, own runs.Cursor) {
-	for i := len(d.record.Runs) - 1; i >= 0; i-- {
-		if run := d.record.Runs[i]; estimates(run, own) {
-			d.recount(i, p.calendar, run.Began.Add(-1), runs.Missed, runs.Paused)
+// count replaces what leaveUncounted has recorded for this replica's schedule, beginning with the oldest pause.
+func (p policy) count(d *decision, own runs.Cursor) {
+	for i, run := range slices.Backward(d.record.Runs) {
+		if !isUncounted(run, own) {
+			continue
 		}
+		beforePause := run.Began.Add(-1)
+		d.replaceEntry(i, func(after, until time.Time) {
+			d.leaveOut(p.calendar, after, earliest(beforePause, until), runs.Missed)
+			d.leaveOut(p.calendar, latest(after, beforePause), until, runs.Paused)
+		})
 	}
 }
 
-// recount replaces entry i by entries for the due times of c that it spans. Those up to split get the
-// first state, and the others the second.
-func (d *decision) recount(i int, c calendar, split time.Time, first, second runs.State) {
-	entry, newer := d.record.Runs[i], slices.Clone(d.record.Runs[:i])
-	d.record.Runs, d.changed = d.record.Runs[i+1:], true
-	after := entry.First().Add(-1)
-	d.leaveOut(c, after, earliest(split, entry.Due), first)
-	d.leaveOut(c, latest(after, split), entry.Due, second)
+// replaceEntry removes entry i, and puts what add records in its place. The entry spans (after, until].
+func (d *decision) replaceEntry(i int, add func(after, until time.Time)) {
+	entry, newer := d.record.Runs[i], d.record.Runs[:i]
+	d.record.Runs, d.changed = slices.Clone(d.record.Runs[i+1:]), true
+	add(entry.First().Add(-1), entry.Due)
 	for _, run := range slices.Backward(newer) {
 		d.record.Add(run)
 	}

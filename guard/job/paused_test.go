@@ -80,9 +80,11 @@ func TestAPauseExcusesOnlyTheDueTimesInsideIt(t *testing.T) {
 						assert.Empty(t, f.called())
 						assert.Equal(t, tc.missed == 0, f.status().State.Healthy())
 						assert.Equal(t, tc.missed, f.reportedMissed())
-						if uncounted := kind == "custom" && tc.missed == 0 && look.inPause == nil; !uncounted {
-							assert.Equal(t, tc.want, f.history())
+						want := tc.want
+						if countedByResume := kind == "custom" && look.inPause == nil; countedByResume && tc.missed > 1 {
+							want = append([]string{"01:00 missed 1", "03:00 missed 2"}, want[1:]...)
 						}
+						assert.Equal(t, want, f.history())
 					})
 				})
 			}
@@ -120,8 +122,22 @@ func TestRepeatSelectsOnlyARealDueTimeOfACustomScheduleThatNoReplicaHasCounted(t
 		assert.False(t, f.status().State.Healthy())
 
 		f.run(customHourly, succeed)
-		assert.Equal(t, []string{"02:00 missed 2", "03:00 paused 1", "01:00 succeeded 1"}, f.history())
+		assert.Equal(t, []string{"01:00 missed 1", "02:00 missed 1", "03:00 paused 1", "01:00 succeeded 1"}, f.history())
 		assert.Equal(t, "2000-01-01T02:00:00Z", f.repeat(time.Time{}, nil))
+	})
+}
+
+func TestASecondPauseOfACustomScheduleInventsNoMissedDueTime(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.run(customHourly, succeed).stop()
+		f.pauseAt("50m")
+		f.resumeAt("1h10m")
+		f.pauseAt("1h20m")
+		f.resumeAt("1h30m")
+		require.ErrorIs(t, job.Repeat(t.Context(), f.member().name, time.Time{}, succeed), guard.ErrInvalid)
+		f.run(customHourly, succeed)
+		assert.Equal(t, []string{"01:00 paused 1"}, f.history())
+		assert.Zero(t, f.reportedMissed())
 	})
 }
 

@@ -117,7 +117,7 @@ func abandoned(run runs.Run) runs.Run {
 // serve settles the due times of this replica's own schedule. stored is the record as it was read.
 func (p policy) serve(d *decision, stored record, inherited []runs.Cursor) {
 	job, own := d.record.Job, *d.record.cursor(p.calendar.id)
-	p.countEstimates(d, own)
+	p.count(d, own)
 	s := step{id: own.ID, calendar: p.calendar, after: own.After, until: d.now, older: runs.Missed}
 	if p.lost(stored) && !p.known.after.IsZero() {
 		s.after = p.known.after
@@ -234,7 +234,7 @@ func (d *decision) add(entry runs.Run) {
 	entry.Began, entry.Ended, d.changed = d.now, d.now, true
 	last := d.record.Last()
 	inThisPause := last.State == runs.Paused && !last.Due.Before(d.record.Job.Pause.At)
-	if entry.State == runs.Paused && inThisPause { // A pause must not flush the history.
+	if entry.State == runs.Paused && inThisPause && last.Error != uncounted { // A pause must not flush the history.
 		entry.FirstDue, entry.Due = earliest(entry.FirstDue, last.FirstDue), latest(entry.Due, last.Due)
 		entry.Missed, entry.AtLeast = entry.Missed+last.Missed, entry.AtLeast || last.AtLeast
 		entry.Schedule = "" // It may now have the due times of several.

@@ -22,6 +22,7 @@ type memory struct {
 	// Either may be absent.
 	entries []runs.Run
 
+	unsaved     bool      // The last outcome is this replica's own, and may never have reached the store.
 	forgottenAt time.Time // the Since of the last record that it saw begin after Forget
 }
 
@@ -29,7 +30,7 @@ type memory struct {
 func (r *replica) remember(rec record) {
 	m := &r.known
 	m.seen, m.entries, m.job = true, rec.lastEntries(), *rec.Job
-	m.job.Cursors = nil
+	m.job.Cursors, m.unsaved = nil, false
 	if own := rec.cursor(r.calendar.id); own != nil {
 		m.after = own.After
 	}
@@ -101,9 +102,9 @@ func (r record) stopsBefore(run runs.Run) bool {
 
 // forgets reports whether Forget has deleted the record that m is of.
 func (m memory) forgets(r record) bool {
-	// Since may be backdated, but Resumed is not.
-	unseen := !r.Job.Since.Equal(m.forgottenAt) && latest(r.Job.Since, r.Job.Resumed).After(m.forgottenAt)
-	return r.deleted || r.Job.Forgotten && unseen
+	// A backup may be of a record that began after an earlier Forget. Since may be backdated, but Resumed is not.
+	younger := !r.Job.Since.Equal(m.job.Since) && latest(r.Job.Since, r.Job.Resumed).After(m.job.Since)
+	return r.deleted || r.Job.Forgotten && younger
 }
 
 // mayBeOfFirstRelease reports whether release 721cc7e may have written r after the record that m is of. That

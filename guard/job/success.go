@@ -28,6 +28,8 @@ func (r *replica) verdict(rec record, due time.Time) error {
 	switch {
 	case due.IsZero() || entry == nil && reached(rec.Job.Pause.At, due):
 		return nil
+	case entry == nil && r.hasBegun(due):
+		return fmt.Errorf("%w: %q due at %s was begun before Forget deleted its record", ErrNotSucceeded, r.name, at)
 	case entry == nil:
 		return fmt.Errorf("%w: %q has no run for %s; a new job runs only if it is less than a minute late, or within its catch-up", ErrNotSucceeded, r.name, at)
 	case entry.State == runs.Succeeded || entry.State == runs.Paused || entry.Missed == 0 && rec.succeeded(entry.Due):
