@@ -79,7 +79,7 @@ func (m memory) mergeSuccess(d *decision) {
 func (m memory) mergeAttempts(d *decision, stored record, c calendar, lost bool) {
 	var missing []runs.Run
 	for _, run := range m.entries {
-		// A start may be taken back and a series may be counted anew, so their absence alone proves nothing.
+		// Only an attempt that has ended proves a loss by itself, since a start may be taken back.
 		if (lost || isEndedAttempt(run)) && stored.lacks(run) {
 			missing = append(missing, run)
 		}

@@ -269,3 +269,19 @@ func TestAPositionComesBackAlsoWhileARunIsToBeRepeated(t *testing.T) {
 		assert.Equal(t, []string{"01:00", "01:00"}, f.called())
 	})
 }
+
+func TestARunInProgressDoesNotHideTheSuccessBeforeIt(t *testing.T) {
+	inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
+		stopped := f.run(hourly, takes(time.Hour))
+		f.at("1h1m")
+		stopped.stop()
+		failover := backUp(f, restart)
+		f.run(hourly, succeed)
+		other := f.run(cronIn(t, "30 1 * * *", "UTC"), takes(time.Hour))
+		f.at("1h40m")
+		other.cut.Store(true)
+		failover()
+		f.at("1h50m")
+		assert.Equal(t, []string{"01:00", "01:00", "01:30", "01:30"}, f.called())
+	})
+}

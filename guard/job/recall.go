@@ -18,9 +18,7 @@ type memory struct {
 	after time.Time // the position of its own schedule; zero if no record has had it
 	job   runs.Job  // without cursors
 
-	// These are the newest entry that is neither manual nor excused, and then the newest manual run after it.
-	// Either may be absent.
-	entries []runs.Run
+	entries []runs.Run // those of lastEntries
 
 	unsaved     bool      // The last outcome is this replica's own, and may never have reached the store.
 	forgottenAt time.Time // the Since of the last record that it saw begin after Forget
@@ -49,12 +47,14 @@ func (r *replica) learn(stored record, now time.Time) {
 	}
 }
 
+// lastEntries returns the last outcome of a schedule, and then the newest run if that is manual or in progress.
+// Such a run says nothing about the due time before it.
 func (r record) lastEntries() (entries []runs.Run) {
-	scheduled := func(run runs.Run) bool { return !run.Manual && !run.Excused() }
-	if i := slices.IndexFunc(r.Runs, scheduled); i >= 0 {
+	isOutcome := func(run runs.Run) bool { return !run.Manual && run.State != runs.Running && !run.Excused() }
+	if i := slices.IndexFunc(r.Runs, isOutcome); i >= 0 {
 		entries = append(entries, r.Runs[i])
 	}
-	if last := r.Outcome(); last.Manual {
+	if last := r.Outcome(); last.Manual || last.State == runs.Running {
 		entries = append(entries, last)
 	}
 	return entries
