@@ -10,7 +10,7 @@ import (
 
 // Each call of RunDue is a new replica. Under AtMostOnce its Guard therefore remembers the due times that it
 // has begun. It remembers nothing else, because a later call cannot tell a lost record from one that Forget
-// has deleted, and must not bring back the pause or the position of that.
+// has deleted, and must not bring back the pause or position of a deleted record.
 
 // usesGuardMemory reports whether this replica is a call of RunDue under AtMostOnce.
 func (p policy) usesGuardMemory() bool { return p.atMostOnce && p.window > 0 }
@@ -40,7 +40,7 @@ func begunBy(n guard.Name, now time.Time) *runs.Begun {
 func (p policy) hasBegun(due time.Time) bool { return slices.ContainsFunc(p.starts.Dues, due.Equal) }
 
 // begunBeforeForget reports whether r starts anew after Forget, and the Guard has begun the due time before.
-// That due time does not begin again, but is no news either.
+// That due time does not begin again. It gets no entry, which would raise an alert.
 func (p policy) begunBeforeForget(r record, due time.Time) bool {
 	forgotten := r.Job.Forgotten || p.starts.Forgotten
 	return forgotten && len(r.Job.Cursors) == 0 && p.hasBegun(due)

@@ -51,8 +51,9 @@
 //     by a new replica a minute later, or is Missed.
 //
 // A record holds 8 schedules. Of a custom schedule other replicas know only the next due time, so they
-// account for that one alone, and Repeat needs to be told the due times inside a missed series. The same
-// holds for [Resume], so the later due times before a pause count as paused until a replica has listed them.
+// account for that one alone, and Repeat needs to be told the due times inside a missed series. [Resume]
+// has the same limit. Of the due times before a pause it records the first as missed, and the others count as
+// paused until a replica of that schedule has read the record.
 //
 // Under RunDue the record changes only when somebody calls. After an aborted canary, or a change that costs
 // a run, the job is [Overdue] until the next call. If all callers stop just after a canary, it is not
@@ -67,9 +68,9 @@
 // its end. That covers an empty store as well as an older record after a failover. Other entries of the history
 // stay lost. After [Forget] it writes nothing back, though it does not run its past due times again.
 //
-// If the record is gone, or lacks a due time or an outcome that the replica has seen, it cannot know what others
-// have done since its last read. So it records those due times as [Unknown] and runs the newest of them, or none
-// under [AtMostOnce]. It remembers only its own schedule, so the due times of another one stay unrecorded unless
+// If the record is gone, or lacks a due time or an outcome that the replica has seen, other due times may have
+// begun since its last read. The replica records those as [Unknown] and runs the newest of them, or none under
+// [AtMostOnce]. It remembers only its own schedule, so the due times of another one stay unrecorded unless
 // that still has a replica.
 //
 // A pause that was written back may already be over. The job stays paused, but its state is Unknown and its

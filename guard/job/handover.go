@@ -55,8 +55,8 @@ func (p policy) inherits(d *decision, other runs.Cursor) bool {
 	case p.window == 0 || own == nil:
 		return true
 	}
-	// Each call of RunDue is a starting replica, so callers that take turns have to give each other time. That
-	// does not hold for a due time from before a schedule that has only been announced, and has taken none yet.
+	// Each call of RunDue is a starting replica, so callers that take turns have to give each other time. But if
+	// this schedule has not taken a due time yet, those from before it entered the record passed in downtime.
 	beforeDeploy := !p.calendar.has(own.After) && !waiting.After(own.After)
 	return beforeDeploy || !retireAt(other).After(d.now)
 }

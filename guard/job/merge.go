@@ -15,7 +15,7 @@ func (p policy) merge(d *decision, stored record) {
 	if !m.seen || m.forgets(stored) {
 		return
 	}
-	if !lost && p.mayBeOfFirstRelease(stored) {
+	if !lost && p.mayHaveDroppedFields(stored) {
 		return
 	}
 	p.mergePosition(d)
@@ -84,7 +84,7 @@ func (m memory) mergeAttempts(d *decision, stored record, c calendar, lost bool)
 			missing = append(missing, run)
 		}
 	}
-	// What the record has from before one of these events is known to be over.
+	// An attempt that began before a missing entry, or before a Forget, is known to be over.
 	events := slices.Clip(missing)
 	if lost && !m.forgottenAt.IsZero() {
 		events = append(events, runs.Run{Due: m.forgottenAt, Began: m.forgottenAt})
@@ -92,10 +92,11 @@ func (m memory) mergeAttempts(d *decision, stored record, c calendar, lost bool)
 	for _, event := range events {
 		d.dropGuesses(stored, event)
 	}
+	incomplete, nothingOpen := lost || len(missing) > 0, d.record.Job.Open.Due.IsZero()
 	switch {
 	case slices.ContainsFunc(events, stored.openBefore):
 		d.record.Job.Open, d.wasOpen, d.changed = m.job.Open, m.job.Open, true
-	case (lost || missing != nil) && d.record.Job.Open.Due.IsZero() && m.stillOpen(d.record, c):
+	case incomplete && nothingOpen && m.stillOpen(d.record, c):
 		d.record.Job.Open, d.changed = m.job.Open, true
 	}
 	for _, run := range missing {
@@ -122,8 +123,8 @@ func (r record) lacks(run runs.Run) bool {
 	return !beyondHorizon && !beyondHistory
 }
 
-// dropGuesses removes what others have concluded about run from the lack of its outcome. An earlier attempt
-// that stored shows as running did not die either. Its outcome was reported, and is lost.
+// dropGuesses removes the entry that stands in for the outcome of run, such as its death. If stored shows an
+// earlier attempt as running, that becomes unknown without a report, since its real outcome has had one.
 func (d *decision) dropGuesses(stored record, run runs.Run) {
 	isGuess := func(other runs.Run) bool { return sameAttempt(other, run) }
 	if earlier := stored.Last(); stored.running() && precedes(earlier, run) {
@@ -136,8 +137,8 @@ func (d *decision) dropGuesses(stored record, run runs.Run) {
 	d.record.Runs, d.closed = slices.DeleteFunc(d.record.Runs, isGuess), slices.DeleteFunc(d.closed, isGuess)
 }
 
-// openBefore reports whether r has a due time open whose last attempt is run or precedes it. The record that
-// had run then knew better what is open.
+// openBefore reports whether r has a due time open whose last attempt is run or precedes it. The replica's
+// memory of what is open is then newer than r.
 func (r record) openBefore(run runs.Run) bool {
 	open := r.Job.Open
 	if open.Due.IsZero() {
@@ -198,13 +199,14 @@ func (r record) indexFor(run runs.Run) (index int) {
 	return index
 }
 
-// follows reports whether entry a was not made before b. A series that was left out follows no attempt, since
-// whoever recorded it may not have known of that.
+// follows reports whether entry a is at least as recent as b. An entry for due times that were left out never
+// follows an attempt, since the replica that made it may not have known of the attempt.
 func follows(a, b runs.Run) bool {
 	return !a.Began.Before(b.Began) && (a.Attempt > 0 || b.Attempt == 0)
 }
 
-// precedes orders attempts by due time and number. Their starts have to agree, since both may repeat after a loss.
+// precedes reports whether attempt a comes before b by due time and number. It must also have begun no later,
+// since a due time can begin again with the same number after a loss.
 func precedes(a, b runs.Run) bool {
 	if a.Due.Equal(b.Due) {
 		return a.Attempt < b.Attempt && !a.Began.After(b.Began)

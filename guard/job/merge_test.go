@@ -70,7 +70,7 @@ func TestALostManualRunComesBackAndCostsNoDueTime(t *testing.T) {
 	})
 }
 
-func TestAPauseThatTheFirstReleaseHasEndedDoesNotComeBack(t *testing.T) {
+func TestAPauseThatAnOldReleaseHasEndedDoesNotComeBack(t *testing.T) {
 	eachOrigin(t, func(t *testing.T, f *fleet, _ func()) {
 		f.pauseAt("1m")
 		f.at("20m")

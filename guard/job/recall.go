@@ -37,8 +37,8 @@ func (r *replica) remember(rec record) {
 	}
 }
 
-// learn remembers a record that this replica is about to change, unless it has lost something. The replica has
-// to recognize that loss again under the lock.
+// learn remembers a record that this replica is about to change. It ignores one that has lost something,
+// because the replica has to recognize that loss again under the lock.
 func (r *replica) learn(stored record, now time.Time) {
 	merged := decision{record: stored.clone(), now: now}
 	r.merge(&merged, stored)
@@ -76,7 +76,7 @@ func (p policy) lost(r record) bool {
 }
 
 // setBack reports whether the store has returned to a record from before a position or the end of an attempt,
-// as after a failover. A lost pause or manual run does not count, or AtMostOnce would skip a good due time.
+// as after a failover. A lost pause or RunNow does not count, or AtMostOnce would skip a good due time.
 func (p policy) setBack(r record) bool {
 	return p.lostPosition(r) || slices.ContainsFunc(p.known.entries, r.stopsBefore)
 }
@@ -100,16 +100,16 @@ func (r record) stopsBefore(run runs.Run) bool {
 	return precedes(*entry, run)
 }
 
-// forgets reports whether Forget has deleted the record that m is of.
+// forgets reports whether r shows that Forget has deleted the remembered record.
 func (m memory) forgets(r record) bool {
 	// A backup may be of a record that began after an earlier Forget. Since may be backdated, but Resumed is not.
 	younger := !r.Job.Since.Equal(m.job.Since) && latest(r.Job.Since, r.Job.Resumed).After(m.job.Since)
 	return r.deleted || r.Job.Forgotten && younger
 }
 
-// mayBeOfFirstRelease reports whether release 721cc7e may have written r after the record that m is of. That
+// mayHaveDroppedFields reports whether release 721cc7e may have written r after the remembered record. That
 // release drops Since, a pause and the trace of Forget, so what r lacks may have ended on purpose.
-func (p policy) mayBeOfFirstRelease(r record) bool {
+func (p policy) mayHaveDroppedFields(r record) bool {
 	m := p.known
 	if !r.Job.Since.IsZero() || !pauseChanged(r.Job).IsZero() {
 		return false
