@@ -16,8 +16,8 @@ type Checker interface {
 	// it again, and reads the settings that guarantees depend on. What it leaves behind expires.
 	Diagnose(ctx context.Context) Findings
 
-	// Address names the servers for error messages, without credentials and without a request.
-	// It is empty if the client does not reveal them.
+	// Address names the servers that are in use now, without credentials and without a request. It is
+	// empty if the client does not reveal them. A Guard calls it for each error that reports an outage.
 	Address() string
 }
 

@@ -16,8 +16,8 @@ import (
 // this process, and what is still to be given back.
 type core struct {
 	store                contained
-	address              string // for error messages; may be empty
-	identity             any    // equal for cores that share a store
+	addresses            addressSource
+	identity             any // equal for cores that share a store
 	renewer              renew.Renewer
 	acquiring, releasing renew.Gate
 	latency              atomic.Int64 // of the last acquisition that the store answered, in ns

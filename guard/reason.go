@@ -73,7 +73,7 @@ func (c *call) noAnswer() error {
 	if !proven && c.ctx.Err() != nil {
 		return nil //nolint:nilerr // The caller reports the error of the context.
 	}
-	return &outageError{name: c.name, address: g.address, took: time.Since(c.began), unproven: !proven}
+	return &outageError{name: c.name, address: g.serverOf(c.name), took: time.Since(c.began), unproven: !proven}
 }
 
 // wasKeptOut reports whether other calls have had the name while c waited for it. A call that does not wait

@@ -54,4 +54,8 @@ func TestAFrozenPrimaryOfAClusterIsAnOutageForShortDeadlines(t *testing.T) {
 		require.ErrorIs(t, last, context.DeadlineExceeded)
 	}
 	assert.ErrorIs(t, last, guard.ErrUnavailable)
+	assert.ErrorContains(t, last, "from "+cluster[0].Addr())
+	for _, healthy := range cluster[1:] {
+		assert.NotContains(t, last.Error(), healthy.Addr())
+	}
 }

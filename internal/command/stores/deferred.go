@@ -194,5 +194,34 @@ func (d *Deferred) Diagnose(ctx context.Context) guard.Findings {
 // Check implements [guard.Checker].
 func (d *Deferred) Check(ctx context.Context) error { return d.Diagnose(ctx).Err() }
 
-// Address implements [guard.Checker].
-func (d *Deferred) Address() string { return d.Servers }
+// Address implements [guard.Checker]. Once there is a connection it asks the store, since Servers may only
+// have led to it, as a Sentinel does.
+func (d *Deferred) Address() string {
+	if s := d.connected(); s != nil {
+		return s.Address()
+	}
+	return d.Servers
+}
+
+// Shard returns the server that has name, if the store has several and says so.
+func (d *Deferred) Shard(name string) string {
+	if sharded, ok := d.connected().(interface{ Shard(name string) string }); ok {
+		return sharded.Shard(name)
+	}
+	return ""
+}
+
+// connected returns nil until Connect has succeeded.
+func (d *Deferred) connected() Backend {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.current == nil {
+		return nil
+	}
+	select {
+	case <-d.current.done: // A connection that has failed is no longer the current one by then.
+		return d.current.store
+	default:
+		return nil
+	}
+}

@@ -2,6 +2,7 @@ package stores_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -32,5 +33,42 @@ func TestDeferredListsJobsWithWhatItsBackendOffers(t *testing.T) {
 		var got string
 		require.NoError(t, d.ListJobs(t.Context(), func(name string, _ guard.Saved) bool { got = name; return true }))
 		assert.Equal(t, want, got)
+	}
+}
+
+type sharded struct{ saver }
+
+func (sharded) Address() string     { return "primary:6379" }
+func (sharded) Shard(string) string { return "shard:6379" }
+
+func TestDeferredNamesTheServersOfItsStoreOnceItIsConnected(t *testing.T) {
+	refusal := errors.New("connection refused")
+	d := stores.Deferred{Servers: "seed:6379"}
+	list := func() error { return d.ListSaved(t.Context(), func(string, guard.Saved) bool { return true }) }
+	assert.Equal(t, "seed:6379", d.Address())
+
+	d.Connect = func() (stores.Backend, error) { return nil, refusal }
+	require.ErrorIs(t, list(), refusal)
+	assert.Equal(t, "seed:6379", d.Address())
+	assert.Empty(t, d.Shard("a"))
+
+	d.Connect = func() (stores.Backend, error) { return sharded{}, nil }
+	require.NoError(t, list())
+	assert.Equal(t, "primary:6379", d.Address())
+	assert.Equal(t, "shard:6379", d.Shard("a"))
+}
+
+// Errors used to name the first host, also when another had become the primary.
+func TestAPostgresURLWithSeveralHostsNamesThemAll(t *testing.T) {
+	for url, want := range map[string]string{
+		"postgres://u@a:1,b:2/db":           "a:1,b:2",
+		"postgres://u@[::1]:1/db":           "[::1]:1",
+		"postgres://u@/db?host=/run&port=1": "/run:1",
+	} {
+		store, err := stores.Open(stores.Config{URLs: []string{url}})
+		require.NoError(t, err)
+		checker, _ := guard.As[guard.Checker](store.Locks)
+		assert.Equal(t, want, checker.Address())
+		store.Close()
 	}
 }

@@ -7,10 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/url"
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -39,7 +41,7 @@ func openPostgres(c Config, addresses []Address) (*Store, error) {
 			return ok && (e.Code == "28P01" || e.Code == "28000" || e.Code == "08P01")
 		},
 	}
-	store, err := pgstore.Open(login.register(), fmt.Sprintf("host='%s' port=%d", config.Host, config.Port), pgstore.InSchema(c.Schema))
+	store, err := pgstore.Open(login.register(), fmt.Sprintf("host='%s'", postgresServers(config)), pgstore.InSchema(c.Schema))
 	if err != nil {
 		return nil, err
 	}
@@ -57,6 +59,16 @@ func openPostgres(c Config, addresses []Address) (*Store, error) {
 			return err
 		},
 	}, nil
+}
+
+// postgresServers lists all servers that the driver may choose, since any of them can be the primary.
+func postgresServers(config *pgx.ConnConfig) string {
+	address := func(host string, port uint16) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
+	servers := []string{address(config.Host, config.Port)}
+	for _, other := range config.Fallbacks {
+		servers = append(servers, address(other.Host, other.Port))
+	}
+	return strings.Join(slices.Compact(servers), ",") // A server comes twice if it is tried with and without TLS.
 }
 
 // PostgresSchema returns the SQL of pgstore for a schema, without connecting.
