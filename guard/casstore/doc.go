@@ -13,10 +13,12 @@
 // # Limits
 //
 // The store deletes keys that have been idle for ten minutes, up to 12 at a time. A process looks at up to
-// 1,024 items of the list when it creates its first key, and then at four more for each. A call of the
-// backend that ignores its context is left behind. After 1,024 of those in a row, the store tries only one
-// call a second until one returns. guard.Try allows 1 s, in which a new name needs six calls, so use
-// guard.Wait on a slower link.
+// 1,024 items of the list when it creates its first key, and then at four more for each. If such a list fails,
+// the clean-up pauses for 30 s, and twice as long after each further failure, up to an hour.
+//
+// A call of the backend that ignores its context is left behind. After 1,024 of those in a row, the store
+// tries only one call a second until one returns. guard.Try allows 1 s, in which a new name needs six calls,
+// so use guard.Wait on a slower link.
 //
 // [a complete backend]: https://github.com/holdfast-go/holdfast/blob/main/docs/writing-a-store.md
 package casstore

@@ -38,16 +38,17 @@ type resume struct {
 // Sweep deletes the items that have been idle for keepIdle.
 func (t *table) Sweep(ctx context.Context) error {
 	if index, ok := t.backend.(Index); ok {
-		_, err := t.sweepPage(ctx, "", func(ctx context.Context, _ string) ([]Item, string, error) {
+		_, err := t.sweepPage(ctx, "", t.pause.around(func(ctx context.Context, _ string) ([]Item, string, error) {
 			items, err := index.ListExpired(ctx)
 			return items, "", err
-		})
+		}))
 		return err
 	}
+	list := t.pause.around(t.backend.List)
 	cursor, mine := t.resume.begin()
 	for fromStart := false; mine; {
 		fromStart = fromStart || cursor == ""
-		p, err := t.sweepPage(ctx, cursor, t.backend.List)
+		p, err := t.sweepPage(ctx, cursor, list)
 		if err != nil && ctx.Err() != nil && p.next == "" { // After another error the cursor may be invalid.
 			p.next = cursor
 		}

@@ -23,6 +23,7 @@ type table struct {
 	refusals storekit.Expiring[refusal] // by key
 	clock    clock
 	resume   resume
+	pause    sweepPause
 	deleting chan struct{} // It has one element for each item that a sweep is deleting.
 }
 
@@ -141,6 +142,7 @@ func (t *table) Write(ctx context.Context, row cas.Row, data []byte) (version st
 	})
 	if errors.Is(err, ErrFull) {
 		t.resume.hurry()
+		t.pause.reset() // No new name can be taken until a sweep has made room.
 	}
 	return version, err
 }
