@@ -117,6 +117,9 @@ func (b *backend) List(ctx context.Context, cursor string) (items []casstore.Ite
 			return nil, "", err
 		}
 		keys, _, err := b.conn.Children(b.root)
+		if errors.Is(err, zk.ErrConnectionClosed) { // The client only logs that an answer was too large.
+			err = fmt.Errorf("%w during a list; if the client has zk.WithMaxBufferSize, that must allow 44 bytes for each name", err)
+		}
 		if err != nil {
 			return nil, "", b.explain(err, "")
 		}

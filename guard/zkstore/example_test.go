@@ -21,7 +21,9 @@ func ExampleNew() {
 
 func sendReport(ctx context.Context, password string, send func(context.Context) error) error {
 	servers := []string{"zk1:2181", "zk2:2181", "zk3:2181"}
-	conn, _, err := zk.Connect(servers, 10*time.Second, zk.WithDialer(zkstore.LimitHandshake(net.DialTimeout)))
+	conn, _, err := zk.Connect(servers, 10*time.Second,
+		zk.WithHostProvider(zkstore.FollowDNS()),
+		zk.WithDialer(zkstore.LimitHandshake(net.DialTimeout)))
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func Skew(d time.Duration) Option { return func(s *settings) { s.skew = d } }
 // ZooKeeper does not pass a node's ACL on to its children, so the Store gives acl to each node that it creates.
 // That must let every process that shares the locks read, write, create and delete.
 //
-// The connection may be shared, and stays yours to close. Open it with [LimitHandshake].
+// The connection may be shared, and stays yours to close. Open it with [FollowDNS] and [LimitHandshake].
 func New(conn *zk.Conn, root string, acl []zk.ACL, opts ...Option) (*Store, error) {
 	s := settings{skew: defaultSkew}
 	for _, opt := range opts {

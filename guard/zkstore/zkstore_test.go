@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -157,6 +158,34 @@ func TestPagesOfLargeValuesAreShortAndLeaveNothingOut(t *testing.T) {
 		cursor = next
 	}
 	assert.ElementsMatch(t, want, got)
+}
+
+// Each 16th new name used to start a list, which broke the connection for the rest of the program too.
+func TestAListThatExceedsTheClientsBufferBreaksTheConnectionOnce(t *testing.T) {
+	conn := connect(t, sharedServer(t))
+	root := newRoot(t, conn, open)
+	var nodes []any
+	for i := range 200 {
+		nodes = append(nodes, &zk.CreateRequest{Path: fmt.Sprintf("%s/%040x", root, i), Acl: open})
+	}
+	_, err := conn.Multi(nodes...)
+	require.NoError(t, err)
+	var sessions atomic.Int64
+	small, _, err := zk.Connect([]string{sharedServer(t)}, time.Minute, quiet, zk.WithMaxBufferSize(4<<10), zk.WithEventCallback(func(e zk.Event) {
+		if e.State == zk.StateHasSession {
+			sessions.Add(1)
+		}
+	}))
+	require.NoError(t, err)
+	t.Cleanup(small.Close)
+
+	store := newStore(t, small, root, open)
+	locks := newGuard(t, store)
+	for i := range 64 {
+		require.NoError(t, guard.Do(t.Context(), locks.Name("order", fmt.Sprint(i)), nothing))
+	}
+	assert.Equal(t, int64(2), sessions.Load())
+	assert.Contains(t, fmt.Sprint(store.Diagnose(t.Context())), "zk.WithMaxBufferSize")
 }
 
 // setAll does what "setAcl -R" does in zkCli.sh.
