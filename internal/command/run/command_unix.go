@@ -5,7 +5,6 @@ package run
 import (
 	"errors"
 	"os"
-	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -95,61 +94,13 @@ func (c *command) result() (code int, by syscall.Signal) {
 	return c.status.ExitStatus(), 0
 }
 
-// signalAll sends s to the command and to all that it has started.
-func (c *command) signalAll(s syscall.Signal) {
-	c.signalEach(s, func(process) bool { return true })
-	if os.Getpid() == 1 && len(c.family()) == 0 { // of a container whose /proc tells nothing
-		_ = syscall.Kill(-1, s) // all but us
-	}
-}
-
-// signalEach is signalAll for the processes that match. It first stops them all, so that none can start
-// a process that misses s, and s misses the clean-up that it starts. Parents are stopped first and
-// continued last, so that they do not notice.
-func (c *command) signalEach(s syscall.Signal, matches func(process) bool) {
-	var stopped []func(syscall.Signal) error
-	stopping := map[int]bool{} // It is false for a process that is out of reach.
-	stop := func(pid int, send func(syscall.Signal) error) {
-		if stopping[pid] = send(syscall.SIGSTOP) == nil; stopping[pid] {
-			stopped = append(stopped, send)
-		}
-	}
-	if matches(process{pid: c.process.Pid}) {
-		stop(c.process.Pid, func(s syscall.Signal) error { return c.process.Signal(s) })
-	}
-	// The first quiet pass shows that nobody is running, and the second lists what they had started by then.
-	until := time.Now().Add(c.settleWithin)
-	for quiet := 0; quiet < 2; {
-		before, forking := len(stopped), false
-		patient := s != syscall.SIGKILL && time.Now().Before(until) // KILL is repeated instead.
-		for _, p := range c.family() {
-			_, seen := stopping[p.pid]
-			switch _, witness := c.witnessIDs.Load(p.pid); {
-			case witness || !matches(p):
-			case patient && p.running && (stopping[p.pid] || p.inherited>>(s-1)&1 != 0):
-				forking = true // It may still complete a fork, or would lose s to the handler of its parent.
-			case !seen:
-				stop(p.pid, func(s syscall.Signal) error { return syscall.Kill(p.pid, s) })
-			}
-		}
-		if quiet++; forking || before < len(stopped) {
-			quiet = 0
-			time.Sleep(time.Millisecond)
-		}
-	}
-	for _, next := range []syscall.Signal{s, syscall.SIGCONT} {
-		for _, send := range slices.Backward(stopped) {
-			_ = send(next) // It may have been killed meanwhile.
-		}
-	}
-}
-
 // process is one that the command has started, or that was started by one of those.
 type process struct {
 	pid, parent int
 	name        string
 	dead        bool   // and not reaped yet
 	running     bool   // It is on a CPU, or waits for one or inside the kernel.
+	stopped     bool   // A signal or a debugger has stopped it.
 	ignored     uint64 // Bit n-1 is set if the process ignores signal n.
 	inherited   uint64 // Bit n-1 is set if it catches signal n, and has hardly run since its fork.
 }

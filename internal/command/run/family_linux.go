@@ -58,6 +58,7 @@ func readProcess(id string) (p process, ok bool) {
 		p.inherited, _ = strconv.ParseUint(fields[sigcatch], 10, 64)
 	}
 	p.running = fields[state] == "R" || fields[state] == "D"
+	p.stopped = fields[state] == "T" || fields[state] == "t"
 	p.parent, err = strconv.Atoi(fields[parent])
 	p.name, p.dead = string(stat[start+1:end]), fields[state] == "Z" || fields[state] == "X"
 	return p, err == nil

@@ -47,7 +47,7 @@ Flags:
                    Its success cancels a pending retry.
   --due TIME       with --repeat: this due time instead, as in 2027-01-15T02:30:00+01:00
   --timeout D      end an attempt and all that it has started after D; it has then failed
-  --ttl D, --label TEXT   as for "holdfast run"
+  --ttl D, --label TEXT, --signal-child-only   as for "holdfast run"
 
 The command sees the variables of "holdfast run", HOLDFAST_DUE (RFC 3339 in the zone
 of the schedule; the same for all attempts) and HOLDFAST_ATTEMPT (from 1).

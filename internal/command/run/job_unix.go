@@ -148,6 +148,9 @@ func (r *jobRunner) exit(ctx context.Context, err error) (code int, by syscall.S
 		if !errors.Is(last.err, err) { // There is more to it than the failure that was logged.
 			warn("job", "%s", cli.Plain(jobError{err}.Error()))
 		}
+		if errors.Is(last.err, errTimeout) {
+			r.explainTimeout()
+		}
 		return last.code, last.by
 	case errors.Is(err, job.ErrNotSucceeded):
 		return cli.Fail(os.Stderr, cli.Failed, "job: %v", jobError{err}), 0

@@ -17,7 +17,8 @@ Flags:
   --every D      the period of the schedule: 1h, 1d, 4w for a monthly job; 1s to 366d.
                  The next run may start after a cool-down of nine tenths of it, so
                  clocks may differ by a twelfth of it.
-  --timeout D, --ttl D, --label TEXT   as for "holdfast run"
+  --timeout D    end the command and all that it has started after D
+  --ttl D, --label TEXT, --signal-child-only   as for "holdfast run"
 
 Every run uses up its period, whether it succeeds, fails, or the machine crashes. A run
 that takes longer than the period is not doubled. A changed --every applies at once.

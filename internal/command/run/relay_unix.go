@@ -12,11 +12,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// finishWithin is how long the remaining processes have to end by themselves under --signal-child-only. One
+// that filters the command's output, such as tee, needs a moment after the command's end.
+const finishWithin = 500 * time.Millisecond
+
 // relay gives signals to those of a command's processes that the sender has not reached.
 type relay struct {
 	*command
 	signals <-chan os.Signal
 	hangsUp bool // We lead a session with a terminal, so a HUP may mean that its connection is lost.
+
+	childOnly bool           // TERM, INT and QUIT go to the command alone while it runs.
+	withheld  syscall.Signal // the last of those, until the other processes have been asked to end
 
 	interrupt syscall.Signal // INT or QUIT, until those that ignore it have been sent TERM
 	late      syscall.Signal // the first signal that the command itself has not lived to see
@@ -26,9 +33,12 @@ type relay struct {
 // run returns when nothing is left of the command. If a signal has cut short what the command left
 // behind, it returns that signal.
 func (r *relay) run() (cutBy syscall.Signal) {
+	var finished <-chan time.Time
 	for ended := r.ended; ; {
 		var s syscall.Signal
 		select {
+		case <-finished:
+			r.endRemaining()
 		case sig := <-r.signals:
 			s, _ = sig.(syscall.Signal)
 		case <-r.witness.inGroup.end():
@@ -56,7 +66,20 @@ func (r *relay) run() (cutBy syscall.Signal) {
 			}
 			r.interrupt = 0
 		}
+		if ended == nil && r.withheld != 0 && finished == nil {
+			finished = time.After(finishWithin)
+		}
 	}
+}
+
+// endRemaining sends TERM to what the command has left behind after a withheld signal. That signal then counts as
+// one that came after the command's end, so work that it cuts short is not reported as done.
+func (r *relay) endRemaining() {
+	if r.withheld == 0 {
+		return // A later signal has reached them.
+	}
+	r.late, r.lateAt, r.withheld = r.withheld, time.Now(), 0
+	r.signalAll(syscall.SIGTERM)
 }
 
 // following returns the signal that has ended another process, if it comes to us as well.
@@ -84,27 +107,53 @@ func (r *relay) deliver(first syscall.Signal, running bool) {
 		}
 	}
 	for _, s := range slices.DeleteFunc(batch, func(s syscall.Signal) bool { return s == 0 }) {
-		if s == syscall.SIGINT || s == syscall.SIGQUIT {
-			r.interrupt = s
-		}
-		toGroup := saw.inGroup.saw()
-		select {
-		case <-r.ended:
-			if !toGroup && r.late == 0 {
-				r.late, r.lateAt = s, time.Now()
-			}
-		default:
-		}
-		switch {
-		case toGroup:
-			if !saw.apart.saw() {
-				r.signalEach(s, missed)
-			}
-		case s == syscall.SIGTERM, s == r.interrupt, s == syscall.SIGHUP && r.hangsUp:
-			r.signalAll(s) // A shell dies of TERM, and leaves its children at work.
-		default:
+		r.pass(s, saw, missed)
+	}
+}
+
+// pass gives s to the processes that should get it. The witnesses say who has it already, and missed
+// matches the processes that a signal to the group has not reached.
+func (r *relay) pass(s syscall.Signal, saw witnesses, missed func(process) bool) {
+	toGroup := saw.inGroup.saw()
+	toEverybody := toGroup && saw.apart.saw()
+	interrupts := s == syscall.SIGINT || s == syscall.SIGQUIT
+	asksToEnd := interrupts || s == syscall.SIGTERM
+	ended := r.hasEnded()
+
+	if asksToEnd && r.childOnly && !ended {
+		r.withheld = s
+		reached := toEverybody || toGroup && !missed(process{pid: r.process.Pid})
+		if !reached {
 			_ = r.process.Signal(s)
 		}
+		return
+	}
+	if asksToEnd {
+		r.withheld = 0
+	}
+	if interrupts {
+		r.interrupt = s
+	}
+	if ended && !toGroup && r.late == 0 {
+		r.late, r.lateAt = s, time.Now()
+	}
+	switch {
+	case toEverybody:
+	case toGroup:
+		r.signalEach(s, missed)
+	case asksToEnd, s == syscall.SIGHUP && r.hangsUp:
+		r.signalAll(s) // A shell dies of TERM, and leaves its children at work.
+	default:
+		_ = r.process.Signal(s)
+	}
+}
+
+func (c *command) hasEnded() bool {
+	select {
+	case <-c.ended:
+		return true
+	default:
+		return false
 	}
 }
 

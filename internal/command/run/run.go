@@ -40,6 +40,7 @@ Flags:
                       HOLDFAST_TOKEN and does not work on a Redlock or Kubernetes.
   --timeout D         end the command and all that it has started after D: TERM, and
                       KILL 5s later. Without --wait, D also limits the wait for the lock.
+  --signal-child-only send TERM, INT and QUIT to the command alone; see below
   --ttl D             length of the lease, 1s to 24h; default 30s. It is renewed
                       while the command runs. After a crash of the machine the
                       lock stays taken for at most this long.
@@ -57,6 +58,10 @@ The lock is held until the command and all that it has started have ended, daemo
 too. TERM, INT and QUIT reach all of them, in whatever process group; those that
 ignore INT or QUIT get TERM, unless the command answers with exit code 0. HUP, USR1 and
 USR2 go to the command, or to all of them if they were sent to the process group.
+
+With --signal-child-only the command decides what TERM, INT and QUIT mean for its
+children, so a script can finish its step or forward the signal. What is left half a
+second after its end gets TERM. --timeout and a lost lease still reach all of them.
 
 When the lease cannot be renewed, or is found lost, all of them get TERM a quarter
 of the TTL (at most 5s) ahead of the lease's end, and KILL before the end. Elsewhere
@@ -82,6 +87,7 @@ type options struct {
 	store                     stores.Config
 	label                     string
 	noWait, shared, exclusive bool
+	childOnly                 bool // --signal-child-only
 	atMost                    int
 	wait, ttl                 time.Duration // wait: -1 for no limit, 0 for not at all
 	every                     time.Duration // for once; else 0
@@ -102,6 +108,14 @@ func (o options) verb() string {
 		return "once"
 	}
 	return "run"
+}
+
+// takesWait reports whether the verb accepts --wait.
+func (o options) takesWait() bool {
+	if o.job != nil {
+		return o.job.now || o.job.repeat
+	}
+	return o.every == 0
 }
 
 // Main runs "holdfast run" with args and returns the exit code.
@@ -141,6 +155,7 @@ func define(command string, o *options) *flag.FlagSet {
 		o.timeout, err = cli.ParseDuration(s)
 		return err
 	})
+	f.BoolVar(&o.childOnly, "signal-child-only", false, "")
 	o.store.Flags(f)
 	cli.DurationVar(f, &o.ttl, "ttl", 30*time.Second)
 	f.StringVar(&o.label, "label", "", cli.Verbatim)
@@ -186,7 +201,7 @@ func parse(command string, args []string) (options, error) {
 	}
 	if o.noWait {
 		o.wait = 0
-	} else if given["timeout"] && !limited && command != "once" && (o.job == nil || o.job.now || o.job.repeat) {
+	} else if given["timeout"] && !limited && o.takesWait() {
 		o.wait = o.timeout // It is also flock's name for --wait.
 	}
 	o.command = rest[2:]

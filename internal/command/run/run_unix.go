@@ -134,8 +134,16 @@ func (o options) execute(l lease, path string, signals <-chan os.Signal) (code i
 	}
 	if code, by, err = o.supervise(l, cmd, signals, func(string) {}); errors.Is(err, errTimeout) {
 		warn(o.verb(), "%v", err)
+		o.explainTimeout()
 	}
 	return code, by, err
+}
+
+// explainTimeout follows the report that --timeout has ended a run, since flock gives that flag another meaning.
+func (o options) explainTimeout() {
+	if o.takesWait() {
+		warn(o.verb(), "--timeout limits the run itself; to limit only the wait for the lock, use --wait")
+	}
 }
 
 // supervise waits until nothing is left of a started command. It returns as execute does.
@@ -144,7 +152,7 @@ func (o options) supervise(l lease, cmd *command, signals <-chan os.Signal, left
 	cmd.settleWithin = s.margin / 4              // KILL comes half a margin after TERM, and must not be late.
 	defer func() { _ = cmd.process.Release() }() // Its descriptor would stay open until a garbage collection.
 	passed := make(chan syscall.Signal)
-	r := relay{command: cmd, signals: signals, hangsUp: o.tty != nil && leadsSession()}
+	r := relay{command: cmd, signals: signals, hangsUp: o.tty != nil && leadsSession(), childOnly: o.childOnly}
 	go func() { passed <- r.run() }()
 	s.run()
 	cutBy := <-passed

@@ -190,6 +190,28 @@ func TestTimeoutStillLimitsTheWait(t *testing.T) {
 	assert.Contains(t, p.Err.String(), "--timeout 0.1s")
 }
 
+func TestTheReportOfATimeoutNamesWaitWhereThatFlagExists(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		verb      string
+		flags     []string
+		takesWait bool
+	}{
+		{"run", nil, true},
+		{"job", []string{"--now"}, true},
+		{"job", []string{"--once", "--cron=@every 1s"}, false},
+		{"once", []string{"--every=1d"}, false},
+	} {
+		t.Run(tc.verb, func(t *testing.T) {
+			t.Parallel()
+			p := begin(t, tc.verb, redistest.Unique(t), []string{"--", "sleep", "1000"}, append(tc.flags, "--timeout=2s")...)
+			require.Equal(t, cli.TimedOut, p.End(), p.Err.String())
+			assert.Contains(t, p.Err.String(), "timed out after 2s")
+			assert.Equal(t, tc.takesWait, strings.Contains(p.Err.String(), "use --wait"), p.Err.String())
+		})
+	}
+}
+
 func TestASignalThatEndsWorkInTheBackgroundInterruptsTheRun(t *testing.T) {
 	t.Parallel()
 	for worker, tc := range map[string]struct {
