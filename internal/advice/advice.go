@@ -18,12 +18,12 @@ var command atomic.Bool
 func ForCommand() { command.Store(true) }
 
 // Text is one message in both wordings, in which "{}" stands for a value. It is an error, so that
-// it can be wrapped and found with errors.As.
+// it can be wrapped and found with errors.As. A holdfast command in double quotes gets the flags of [ForStore].
 type Text struct{ Go, Command string } //nolint:errname // It is part of an error, and none by itself.
 
 func (t Text) Error() string {
 	if command.Load() {
-		return t.Command
+		return withStore(t.Command)
 	}
 	return t.Go
 }

@@ -66,6 +66,13 @@ func HideAs(text, shown string) {
 	}
 }
 
+// Reveal stops masking the texts that are part of public, which must be known to contain no password.
+func Reveal(public string) {
+	hidden.Lock()
+	defer hidden.Unlock()
+	hidden.list = slices.DeleteFunc(hidden.list, func(r replacement) bool { return strings.Contains(public, r.text) })
+}
+
 // Redact removes all hidden texts from a message.
 func Redact(message string) string {
 	hidden.Lock()

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -37,4 +38,18 @@ func Plain(s string) string {
 		b.WriteString(q[1 : len(q)-1])
 	}
 	return b.String()
+}
+
+// IsWord reports whether every shell reads s as one word that means nothing else.
+func IsWord(s string) bool { return word.MatchString(s) && s[0] != '-' }
+
+var word = regexp.MustCompile(`^[\w./:@%+,-]+$`)
+
+// Quote writes s as one word for any shell.
+func Quote(s string) string {
+	if IsWord(s) {
+		return s
+	}
+	// Outside the quotes, all shells read these two escapes alike.
+	return "'" + strings.NewReplacer("'", `'\''`, `\`, `'\\'`).Replace(s) + "'"
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 	"github.com/holdfast-go/holdfast/internal/command/stores"
 )
@@ -190,19 +191,12 @@ func (c *command) parse(args []string) error {
 // offer is a command to copy that does verb with a name, on the same server.
 func (c *command) offer(verb, name string, more ...string) string {
 	words := []string{"holdfast", verb}
-	if stored, _ := cli.StoredName(name); safe(name) && stored == name {
+	if stored, _ := cli.StoredName(name); cli.IsWord(name) && stored == name {
 		words = append(words, name)
 	} else {
 		words = append(words, "--encoded", encode(name))
 	}
-	for _, arg := range c.config.Args() {
-		value := arg[1]
-		if !safe(value) { // Outside the quotes, all shells read these two escapes alike.
-			value = "'" + strings.NewReplacer("'", `'\''`, `\`, `'\\'`).Replace(value) + "'"
-		}
-		words = append(words, "--"+arg[0], value)
-	}
-	return strings.Join(append(words, more...), " ")
+	return advice.OnStore(strings.Join(append(words, more...), " "))
 }
 
 // lock is what is known of a name.

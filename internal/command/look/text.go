@@ -12,19 +12,12 @@ import (
 
 func plain(s string) string { return cli.Plain(s) }
 
-// safe reports whether every shell reads s as one word that means nothing else.
-func safe(s string) bool {
-	return s != "" && s[0] != '-' && !strings.ContainsFunc(s, func(r rune) bool {
-		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("_-./:@%+,", r))
-	})
-}
-
 // encode writes s with %XX so that it is safe. Quotes would not do: shells differ in what they
 // mean between them.
 func encode(s string) string {
 	var b strings.Builder
 	for i := range len(s) {
-		if c := s[i : i+1]; c != "%" && (safe(c) || c == "-" && i > 0) {
+		if c := s[i : i+1]; c != "%" && (cli.IsWord(c) || c == "-" && i > 0) {
 			b.WriteString(c)
 		} else {
 			fmt.Fprintf(&b, "%%%02X", s[i])

@@ -27,6 +27,7 @@ type Address struct {
 	TLS            *tls.Config // nil unless the scheme or a file asks for TLS
 
 	scheme string
+	login  string // the user and password before the "@", as they were typed
 	driver *kind
 	keys   []string // of Query, in the order of the URL
 	files  Files
@@ -101,7 +102,8 @@ func parseAddress(text string) (a Address, err error) {
 	rest, query, _ := strings.Cut(rest, "?")
 	authority, _, _ := strings.Cut(rest, "/")
 	at := strings.LastIndex(authority, "@")
-	user, password, _ := strings.Cut(authority[:max(at, 0)], ":")
+	a.login = authority[:max(at, 0)]
+	user, password, _ := strings.Cut(a.login, ":")
 	path := rest[len(authority):]
 	for field, escaped := range map[*string]string{&a.User: user, &a.Password: password, &a.Path: path} {
 		if *field, err = url.PathUnescape(escaped); err != nil {
@@ -209,11 +211,6 @@ func parseHost(text, defaultPort string) (string, error) {
 }
 
 func isPassword(key string) bool { return strings.HasSuffix(strings.ToLower(key), "password") }
-
-// hasSecret counts a user of Redis, because redis-cli reads redis://WORD@host as a password.
-func (a *Address) hasSecret() bool {
-	return a.Password != "" || a.User != "" && a.driver.name == redisDriver || slices.ContainsFunc(a.keys, isPassword)
-}
 
 // followsPassword reports whether key may be the rest of a password with an unescaped "&".
 func (a *Address) followsPassword(key string) bool {

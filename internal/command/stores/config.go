@@ -79,22 +79,6 @@ func (c *Config) add(name, value string) error {
 	return nil
 }
 
-// Args returns the flags that select the same store, as pairs of name and value. The word URL
-// stands for one that may contain a password.
-func (c *Config) Args() (args [][2]string) {
-	for _, u := range c.URLs {
-		if a, err := parseAddress(u); err != nil || a.hasSecret() {
-			u = "URL"
-		}
-		args = append(args, [2]string{c.urlFlag, u})
-	}
-	args = append(args, [2]string{"prefix", cli.MaskAddress(c.Prefix)}, [2]string{"schema", c.Schema})
-	for _, file := range c.Files.flags() {
-		args = append(args, [2]string{file.name, *file.path})
-	}
-	return slices.DeleteFunc(args, func(arg [2]string) bool { return arg[1] == "" })
-}
-
 func (c *Config) readEnvironment() error {
 	store, old := cli.Clean(os.Getenv(cli.EnvStore)), cli.Clean(os.Getenv(cli.EnvRedis))
 	switch {
@@ -149,6 +133,7 @@ func (c *Config) warnOfIgnored(a Address) {
 
 // Open builds the store. It contacts no server, so each of its errors is one of usage.
 func Open(c Config) (*Store, error) {
+	typed := c
 	if len(c.URLs) == 0 {
 		if err := c.readEnvironment(); err != nil {
 			return nil, err
@@ -193,5 +178,11 @@ func Open(c Config) (*Store, error) {
 		}
 		c.warnOfIgnored(addresses[i])
 	}
-	return d.open(c, addresses)
+	store, err := d.open(c, addresses)
+	if err != nil {
+		return nil, err
+	}
+	typed.Prefix, typed.Schema = c.Prefix, c.Schema // These are empty now if this store ignores them.
+	typed.advise(d)
+	return store, nil
 }

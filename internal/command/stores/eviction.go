@@ -7,6 +7,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
@@ -20,7 +21,8 @@ func (s *Store) WarnOfEviction() {
 		info := c.InfoMap(ctx, "memory")
 		if policy := info.Item("Memory", "maxmemory_policy"); policy != "" && policy != "noeviction" {
 			once.Do(func() {
-				cli.Warn(`maxmemory-policy is %s, so Redis may forget a run and the job may run twice; use noeviction (see "holdfast check")`, cli.Plain(policy))
+				cli.Warn(`maxmemory-policy is %s, so Redis may forget a run and the job may run twice; use noeviction (see "%s")`,
+					cli.Plain(policy), advice.OnStore("holdfast check"))
 			})
 		}
 		return info.Err()

@@ -162,6 +162,9 @@ func postgresConfig(a Address) (*pgx.ConnConfig, error) {
 			return nil, fmt.Errorf("%s is unknown to the driver%s", a.parameter(key), ours)
 		}
 	}
+	if !a.Query.Has("default_query_exec_mode") { // pgx would prepare statements, which PgBouncer may not track.
+		config.DefaultQueryExecMode = pgx.QueryExecModeExec
+	}
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, ConnectWithin)
 	certificates := a.TLS != nil || os.Getenv("PGSSLROOTCERT")+os.Getenv("PGSSLCERT")+a.Query.Get("sslrootcert")+a.Query.Get("sslcert") != ""
 	for _, attempt := range append([]*pgconn.FallbackConfig{{TLSConfig: config.TLSConfig}}, config.Fallbacks...) {

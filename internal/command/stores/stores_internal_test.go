@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -204,4 +205,18 @@ func FuzzQuotesPreserveAnyPassword(f *testing.F) {
 			require.Equal(t, []string{s}, lines)
 		}
 	})
+}
+
+func TestPostgresPreparesNoStatementsUnlessTheURLSaysSo(t *testing.T) {
+	for url, want := range map[string]pgx.QueryExecMode{
+		"postgres://u@a/db": pgx.QueryExecModeExec,
+		"postgres://u@a/db?default_query_exec_mode=cache_statement": pgx.QueryExecModeCacheStatement,
+		"postgres://u@a/db?default_query_exec_mode=simple_protocol": pgx.QueryExecModeSimpleProtocol,
+	} {
+		a, err := parseAddress(url)
+		require.NoError(t, err)
+		config, err := postgresConfig(a)
+		require.NoError(t, err)
+		assert.Equal(t, want, config.DefaultQueryExecMode, url)
+	}
 }
