@@ -41,7 +41,7 @@ func connect(t testing.TB, addresses ...string) *zk.Conn {
 }
 
 func connectFor(t testing.TB, session time.Duration, addresses ...string) *zk.Conn {
-	conn, _, err := zk.Connect(addresses, session, quiet, limited)
+	conn, _, err := zk.Connect(addresses, session, quiet, limited, zk.WithHostProvider(zkstore.FollowDNS()))
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
 	return conn
