@@ -16,7 +16,7 @@ import (
 
 // lookupLimit lets a resolver give up on its first name server, which takes 5 s by default, and ask the next.
 //
-// Source: timeout in resolv.conf(5)
+// Source: the option timeout, https://man7.org/linux/man-pages/man5/resolv.conf.5.html
 const lookupLimit = 7 * time.Second
 
 // FollowDNS returns a provider for zk.WithHostProvider that finds servers again after their addresses have
