@@ -59,9 +59,10 @@ too. TERM, INT and QUIT reach all of them, in whatever process group; those that
 ignore INT or QUIT get TERM, unless the command answers with exit code 0. HUP, USR1 and
 USR2 go to the command, or to all of them if they were sent to the process group.
 
-With --signal-child-only the command decides what TERM, INT and QUIT mean for its
-children, so a script can finish its step or forward the signal. What is left half a
-second after its end gets TERM. --timeout and a lost lease still reach all of them.
+With --signal-child-only, holdfast sends TERM, INT and QUIT to the command alone, so
+a script can finish its step or forward the signal. What is left half a second after
+the command's end gets TERM. --timeout and a lost lease still reach all of them, and
+Ctrl-C still reaches the whole process group.
 
 When the lease cannot be renewed, or is found lost, all of them get TERM a quarter
 of the TTL (at most 5s) ahead of the lease's end, and KILL before the end. Elsewhere

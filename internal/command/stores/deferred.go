@@ -1,6 +1,7 @@
 package stores
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -195,10 +196,10 @@ func (d *Deferred) Diagnose(ctx context.Context) guard.Findings {
 func (d *Deferred) Check(ctx context.Context) error { return d.Diagnose(ctx).Err() }
 
 // Address implements [guard.Checker]. Once there is a connection it asks the store, since Servers may only
-// have led to it, as a Sentinel does.
+// have led to it. The client of a Sentinel does not reveal its primary.
 func (d *Deferred) Address() string {
 	if s := d.connected(); s != nil {
-		return s.Address()
+		return cmp.Or(s.Address(), "the primary behind "+d.Servers)
 	}
 	return d.Servers
 }

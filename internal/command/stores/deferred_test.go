@@ -58,6 +58,16 @@ func TestDeferredNamesTheServersOfItsStoreOnceItIsConnected(t *testing.T) {
 	assert.Equal(t, "shard:6379", d.Shard("a"))
 }
 
+type unnamed struct{ saver }
+
+func (unnamed) Address() string { return "" }
+
+func TestDeferredDoesNotBlameTheSentinelForItsPrimary(t *testing.T) {
+	d := stores.Deferred{Servers: "sentinel:26379", Connect: func() (stores.Backend, error) { return unnamed{}, nil }}
+	require.NoError(t, d.ListSaved(t.Context(), func(string, guard.Saved) bool { return true }))
+	assert.Equal(t, "the primary behind sentinel:26379", d.Address())
+}
+
 // Errors used to name the first host, also when another had become the primary.
 func TestAPostgresURLWithSeveralHostsNamesThemAll(t *testing.T) {
 	for url, want := range map[string]string{
