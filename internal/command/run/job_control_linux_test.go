@@ -74,7 +74,8 @@ func TestASignalToTheGroupContinuesNoProcessThatWasStoppedOnPurpose(t *testing.T
 	for _, pid := range stopped {
 		assert.True(t, isStopped(pid))
 	}
-	p.Signal(syscall.SIGTERM)
+	// A TERM to holdfast could share the witnesses of the last signal, and pass for one to the group.
+	require.NoError(t, syscall.Kill(-p.Process.Pid, syscall.SIGKILL))
 	l.Over()
 	p.End()
 }
