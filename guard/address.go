@@ -20,7 +20,7 @@ func (g *core) serverOf(name string) string {
 // addressSource calls [Checker.Address] with a time limit. A client may hold a mutex while it connects, and
 // errors are made while Guard.mu is held.
 type addressSource struct {
-	checker Checker // It is nil if the store is none.
+	checker Checker // It is nil unless the store is a Checker.
 
 	mu      sync.Mutex
 	overdue <-chan string // It will receive the answer to a call that has exceeded the limit.

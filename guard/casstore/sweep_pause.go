@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// A list that fails can be costly. One that exceeds the buffer of a ZooKeeper client breaks the connection, for
-// the rest of the program too.
+// A list that fails can be costly. One that exceeds the buffer of a ZooKeeper client breaks the connection, which
+// other parts of the program may share.
 const (
 	firstSweepPause   = 30 * time.Second
 	longestSweepPause = time.Hour

@@ -160,7 +160,7 @@ func TestPagesOfLargeValuesAreShortAndLeaveNothingOut(t *testing.T) {
 	assert.ElementsMatch(t, want, got)
 }
 
-// Each 16th new name used to start a list, which broke the connection for the rest of the program too.
+// Each 16th new name used to start a list, which broke a connection that the program may share.
 func TestAListThatExceedsTheClientsBufferBreaksTheConnectionOnce(t *testing.T) {
 	conn := connect(t, sharedServer(t))
 	root := newRoot(t, conn, open)

@@ -17,7 +17,9 @@ func plain(s string) string { return cli.Plain(s) }
 func encode(s string) string {
 	var b strings.Builder
 	for i := range len(s) {
-		if c := s[i : i+1]; c != "%" && (cli.IsWord(c) || c == "-" && i > 0) {
+		c := s[i : i+1]
+		innerHyphen := c == "-" && i > 0 // A leading one would begin a flag.
+		if innerHyphen || cli.IsWord(c) && c != "%" {
 			b.WriteString(c)
 		} else {
 			fmt.Fprintf(&b, "%%%02X", s[i])

@@ -55,9 +55,9 @@ type broadcast struct {
 	signal  syscall.Signal
 	matches func(process) bool
 
-	targets   map[int]bool // the processes that get the signal
+	targets   map[int]bool // These processes get the signal.
 	reachable map[int]bool // It says for each process that was sent STOP whether that has worked.
-	stopped   []int        // those for which it has, parents first
+	stopped   []int        // These processes must be continued. Parents come first.
 }
 
 // stopMore makes one pass over the processes, and reports whether any of them has yet to come to a stop.

@@ -23,7 +23,7 @@ type relay struct {
 	hangsUp bool // We lead a session with a terminal, so a HUP may mean that its connection is lost.
 
 	childOnly bool           // TERM, INT and QUIT go to the command alone while it runs.
-	withheld  syscall.Signal // the last of those, until the other processes have been asked to end
+	withheld  syscall.Signal // It is the last such signal, until the other processes have been asked to end.
 
 	interrupt syscall.Signal // INT or QUIT, until those that ignore it have been sent TERM
 	late      syscall.Signal // the first signal that the command itself has not lived to see

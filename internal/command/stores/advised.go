@@ -21,7 +21,7 @@ func (c *Config) Args() (args [][2]string) {
 }
 
 // advise makes the commands that this process advises reach the same store. A URL from the environment is not
-// repeated, since that has its password too.
+// repeated, since the variable still has the password that a flag would have to leave out.
 func (c *Config) advise(d *kind) {
 	var flags []string
 	for _, arg := range c.Args() {
