@@ -173,7 +173,7 @@ func w5Bars() []bar {
 // w6Bars leave the speed on healthy servers to peerBars.
 func w6Bars() []bar {
 	s := func(shape, metric string) series { return series{"w6", shape, "holdfast-quorum", metric} }
-	var all []bar
+	all := []bar{atMost("W6 "+healthy+": B/pair", s(healthy, "B/pair"), 10_000)}
 	for _, c := range []string{frozen, killed} {
 		acquire, release := s(c, "acquire p50 µs"), s(c, "release p50 µs")
 		all = append(all,

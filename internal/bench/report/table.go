@@ -35,7 +35,7 @@ var tables = []table{
 	}},
 	{"w6", "W6: a majority of five servers", "redsync-5", []string{
 		"pair p50 µs", "acquire p50 µs", "acquire p99 µs", "longest acquire ms", "release p50 µs", "release p99 µs", "pairs", "errors",
-		"release errors", "orphans",
+		"release errors", "orphans", "B/pair", "server CPU µs", "client CPU µs",
 	}},
 	{"w7", "W7: locks in PostgreSQL", "pg-row", []string{"pairs/s", "p50 µs", "p99 µs", "max µs"}},
 	{"w8", "W8: locks in etcd", "etcd-mutex", []string{"pairs/s", "p50 µs", "p99 µs", "max µs"}},

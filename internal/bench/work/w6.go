@@ -83,7 +83,11 @@ func (r *Run) w6(c condition, rep int, dur time.Duration) error {
 	}
 	first := len(r.Results)
 	for _, s := range turn(open, rep) {
-		r.add("w6", c, s.Name, rep, s.w6(dur))
+		if c.breaks == nil { // A frozen server would not report what it has used.
+			r.add("w6", c, s.Name, rep, s.w6Metered(r.Servers, dur))
+		} else {
+			r.add("w6", c, s.Name, rep, s.w6(dur))
+		}
 		time.Sleep(inFlight)
 	}
 	if c.mend != nil {
@@ -101,6 +105,17 @@ func (r *Run) w6(c condition, rep int, dur time.Duration) error {
 		s.Flush()
 	}
 	return nil
+}
+
+// w6Metered adds what the client and all servers use for each pair.
+func (s session) w6Metered(servers []*server.Server, dur time.Duration) Metrics {
+	meter := startMeter(servers)
+	m := s.w6(dur)
+	used, pairs := meter.stop(), max(m["pairs"], 1)
+	m["B/pair"] = used.bytes / pairs
+	m["client CPU µs"] = stats.Micros(used.cpu) / pairs
+	m["server CPU µs"] = stats.Micros(used.CPU) / pairs
+	return m
 }
 
 // w6 acquires and releases free names one after the other, each once: a stray
