@@ -28,18 +28,13 @@ type dirty struct {
 // clean releases l at the node in the background until it is confirmed: a grant
 // on its way to a node that hangs must not outlive the node's sleep.
 func (n *node) clean(l guard.Lease) {
-	if !n.withdraw(l.Owner) {
-		n.cleanSent(l)
-	}
-}
-
-// cleanSent is clean for an owner that the node has heard of.
-func (n *node) cleanSent(l guard.Lease) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if len(n.dirty) >= cleanMost {
-		n.dirty = n.dirty[1:] // it ends by itself
+		n.forgetLocked(n.dirty[0]) // It ends by itself.
+		n.dirty = n.dirty[1:]
 	}
+	n.dirtyNames[l.Name]++
 	n.dirty = append(n.dirty, dirty{l, time.Now().Add(cleanFor)})
 	if !n.cleaning {
 		n.cleaning = true
@@ -115,10 +110,22 @@ func (n *node) releaseDirty(d dirty) bool {
 	defer n.mu.Unlock()
 	if err == nil || isLost(err) || hopeless {
 		n.answeredLocked()
+		n.forgetLocked(d)
 		return true
 	}
 	if len(n.dirty) < cleanMost {
 		n.dirty = slices.Insert(n.dirty, 0, d)
+	} else {
+		n.forgetLocked(d)
 	}
 	return false
+}
+
+// forgetLocked stops counting a lease that is dealt with or given up.
+func (n *node) forgetLocked(d dirty) {
+	name := d.lease.Name
+	n.dirtyNames[name]--
+	if n.dirtyNames[name] == 0 {
+		delete(n.dirtyNames, name)
+	}
 }

@@ -39,7 +39,7 @@ func TestLeftoversAreReleasedTogetherOnlyWhileTheNodeAnswers(t *testing.T) {
 		store := &distantReleases{}
 		n := newNode(store, 1)
 		for i := range leftovers {
-			n.cleanSent(named(strconv.Itoa(i)))
+			n.clean(named(strconv.Itoa(i)))
 		}
 		time.Sleep(3 * releaseTrip)
 		synctest.Wait()

@@ -25,32 +25,30 @@ func sameCoolDown(a, b guard.State) bool {
 }
 
 // coolDown returns the cool-down with which a majority has refused, if it is worth repairing.
-func (v *votes) coolDown(need int) (guard.State, bool) {
-	h, same := v.commonest()
-	if same < need {
+func (t *tally) coolDown() (guard.State, bool) {
+	h, same := t.commonest()
+	if same < t.quorum.need {
 		return guard.State{}, false
 	}
 	return h.State, h.Rests && h.RetryIn > shortTTL
 }
 
-// repairRefused repairs the nodes that did not refuse with the cool-down of the majority.
-func (q *quorum) repairRefused(ctx context.Context, name string, v *votes) {
-	want, ok := v.coolDown(q.need)
+// repairCoolDown repairs the nodes that did not refuse the round with the cool-down of the majority, if there is one.
+func (r *round) repairCoolDown(ctx context.Context) {
+	want, ok := r.coolDown()
 	if !ok {
 		return
 	}
-	q.rounds.settled(name)
-	var behind []*node
-	for _, a := range v.leases {
-		behind = append(behind, a.node)
-	}
-	for i, h := range v.held {
-		if !sameCoolDown(h.State, want) && !h.Foreign && (h.Rests || !lasting(h.State)) {
-			behind = append(behind, v.refused[i])
+	want.Name = r.request.Name
+	r.quorum.history.forgetRivals(want.Name)
+	behind := r.nodes(accepted)
+	for s := range r.all(refused) {
+		replaceable := !s.held.Foreign && (s.held.Rests || !lasting(s.held.State))
+		if replaceable && !sameCoolDown(s.held.State, want) {
+			behind = append(behind, s.node)
 		}
 	}
-	want.Name = name
-	q.repairCoolDown(ctx, want, behind)
+	r.quorum.repairCoolDown(ctx, want, behind)
 }
 
 // repairCoolDown copies a cool-down to nodes. It waits a moment for them, since the process may be
@@ -67,7 +65,7 @@ func (q *quorum) repairCoolDown(ctx context.Context, want guard.State, nodes []*
 		var copies sync.WaitGroup
 		for _, n := range nodes {
 			if n.mirrors() {
-				copies.Go(func() { q.copyCoolDown(detached, want, n) })
+				copies.Go(func() { q.repairCoolDownOn(detached, want, n) })
 			}
 		}
 		copies.Wait()
@@ -75,10 +73,10 @@ func (q *quorum) repairCoolDown(ctx context.Context, want guard.State, nodes []*
 	<-ctx.Done()
 }
 
-// copyCoolDown takes a short lease on n, gives it the token of the cool-down, checks that a majority
+// repairCoolDownOn takes a short lease on n, gives it the token of the cool-down, checks that a majority
 // still has the cool-down, and only then releases the lease into it. So a concurrent Break either
 // finds the copy or makes the check fail; see [quorum.Break].
-func (q *quorum) copyCoolDown(ctx context.Context, want guard.State, n *node) {
+func (q *quorum) repairCoolDownOn(ctx context.Context, want guard.State, n *node) {
 	var before []guard.State
 	err := use(n, func(i guard.Inspector) (err error) {
 		before, _, err = i.Inspect(ctx, want.Name)
@@ -95,14 +93,15 @@ func (q *quorum) copyCoolDown(ctx context.Context, want guard.State, n *node) {
 		_ = use(n, func(i guard.Inspector) error { return i.Break(ctx, want.Name, before[0].Token) })
 	}
 	r := guard.Request{Name: want.Name, Owner: ownerOf(rand.Text(), 1), TTL: shortTTL, Label: want.Holder, Trace: want.Trace, Grace: true}
-	l, err := n.occupy(ctx, r, nil)
+	token, err := n.acquireForRepair(ctx, r, nil)
 	if err != nil {
 		if !storekit.LeftNothing(r, err) {
 			n.clean(guard.Lease{Request: r})
 		}
 		return
 	}
-	if n.mirror(ctx, l, want.Token) == nil {
+	l := guard.Lease{Request: r, Token: token}
+	if n.mirror(ctx, r, want.Token) == nil {
 		if current, ok := q.confirmCoolDown(ctx, want); ok && current.Token == want.Token {
 			l.Rest, l.Value = current.RetryIn.Truncate(time.Millisecond), current.Value
 		}
@@ -112,7 +111,7 @@ func (q *quorum) copyCoolDown(ctx context.Context, want guard.State, n *node) {
 
 // confirmCoolDown returns the present state of a cool-down, if a majority has it.
 func (q *quorum) confirmCoolDown(ctx context.Context, want guard.State) (guard.State, bool) {
-	v, _, err := q.majority(ctx, named(want.Name), q.nodes, func(ctx context.Context, n *node) reply {
+	t, err := q.askMajority(ctx, named(want.Name), q.nodes, func(ctx context.Context, n *node) answer {
 		a := n.inspect(ctx, want.Name)
 		if a.err == nil && !slices.ContainsFunc(a.states, func(s guard.State) bool { return sameCoolDown(s, want) }) {
 			a.err = guard.ErrLost
@@ -122,7 +121,7 @@ func (q *quorum) confirmCoolDown(ctx context.Context, want guard.State) (guard.S
 	if err != nil {
 		return want, false
 	}
-	holders := v.holders(q.need)
+	holders := t.holders()
 	if len(holders) == 0 {
 		return want, false
 	}

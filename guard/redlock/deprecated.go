@@ -2,13 +2,12 @@ package redlock
 
 import (
 	"math"
-	"slices"
 	"time"
 )
 
 // fair reports whether a node that granted the lease came from a store's deprecated method Fair.
-func (v *votes) fair() bool {
-	return slices.ContainsFunc(v.leases, func(a reply) bool { return a.lease.Fair })
+func (t *tally) fair() bool {
+	return t.countIf(accepted, func(s *slot) bool { return s.fair }) > 0
 }
 
 // size is the value of guard.Lease.Nodes.

@@ -27,40 +27,36 @@ type position struct {
 type attempt struct {
 	*position
 	arrived time.Time // The nodes sort the waiter by this time.
-	reused  bool      // An earlier round has had this owner.
 }
 
 // attemptFor prepares the next round of a waiter, and gives it a position if it has none.
 func (q *quorum) attemptFor(r guard.Request) *attempt {
 	clock := q.clock()
-	q.rounds.mu.Lock()
-	defer q.rounds.mu.Unlock()
-	at := q.rounds.roundLocked(r.Owner, r)
-	reused := at.position != nil
-	if !reused {
-		r.Owner = ownerOf(r.Owner, at.n)
+	q.history.mu.Lock()
+	defer q.history.mu.Unlock()
+	at := q.history.pastLocked(r)
+	if at.position == nil {
+		r.Owner = ownerOf(r.Owner, at.undone)
 		at.position = &position{quorum: q, request: r, wake: ticket.NewWake()}
 	}
 	at.position.forgetNotifications()
-	behindLastOwner := time.Duration(at.n) * time.Microsecond
-	return &attempt{position: at.position, arrived: at.arrival.by(clock).Add(behindLastOwner), reused: reused}
+	behindLastOwner := time.Duration(at.undone) * time.Microsecond
+	return &attempt{position: at.position, arrived: at.arrival.by(clock).Add(behindLastOwner)}
 }
 
 // acquire asks one node. The answer counts for the position even if the round is over by then, so no round
-// has to wait for a slow minority. If a is nil, the request takes no position.
-func (a *attempt) acquire(ctx context.Context, n *node, r guard.Request) (guard.Lease, error) {
-	if a == nil {
-		return n.acquire(ctx, r)
-	}
+// has to wait for a slow minority.
+func (a *attempt) acquire(ctx context.Context, s *slot, r guard.Request) answer {
+	n := s.node
 	t := ticket.Ticket{Kind: ticket.Queue, Arrived: a.arrived, Notify: func() { a.notify(n) }}
-	l, err := n.acquire(ticket.With(ctx, t), r)
-	held, refused := errors.AsType[*guard.HeldError](err)
+	got := s.acquire(ticket.With(ctx, t), r)
+	held, refused := errors.AsType[*guard.HeldError](got.err)
 	queueIsClosed := refused && held.Wake == nil && held.Value == ""
 	if queueIsClosed {
 		a.quorum.pollFor(r.Name)
 	}
 	a.mu.Lock()
-	if err == nil && !slices.Contains(a.granted, n) {
+	if got.err == nil && !slices.Contains(a.granted, n) {
 		a.granted = append(a.granted, n)
 	}
 	ended := a.ended
@@ -68,10 +64,10 @@ func (a *attempt) acquire(ctx context.Context, n *node, r guard.Request) (guard.
 	switch {
 	case ended:
 		n.notifier.StopNotifying(r.Owner)
-	case err == nil, queueIsClosed:
+	case got.err == nil, queueIsClosed:
 		a.wakeUp()
 	}
-	return l, err
+	return got
 }
 
 func (p *position) grants() int {
@@ -124,38 +120,36 @@ func (p *position) end() {
 // leave releases the entries and grants of a retired owner in the background.
 func (p *position) leave() {
 	p.end()
-	for _, n := range p.quorum.nodes {
-		n.clean(guard.Lease{Request: p.request})
-	}
+	p.quorum.takeRound(p.request).undo()
 }
 
 // position returns the position of a waiter, or nil.
-func (rs *rounds) position(owner string) *position {
-	rs.mu.Lock()
-	defer rs.mu.Unlock()
-	if at, _ := rs.byOwner.Get(owner); at != nil {
+func (h *history) position(owner string) *position {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if at, _ := h.byOwner.Get(owner); at != nil {
 		return at.position
 	}
 	return nil
 }
 
 // takePosition removes and returns the position of a waiter, or nil.
-func (rs *rounds) takePosition(owner string) (p *position) {
-	rs.mu.Lock()
-	defer rs.mu.Unlock()
-	if at, _ := rs.byOwner.Get(owner); at != nil {
+func (h *history) takePosition(owner string) (p *position) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if at, _ := h.byOwner.Get(owner); at != nil {
 		p, at.position = at.position, nil
 	}
 	return p
 }
 
 // retirePosition is takePosition for a waiter whose next round needs a new owner.
-func (rs *rounds) retirePosition(owner string) (p *position) {
-	rs.mu.Lock()
-	defer rs.mu.Unlock()
-	if at, _ := rs.byOwner.Get(owner); at != nil && at.position != nil {
+func (h *history) retirePosition(owner string) (p *position) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if at, _ := h.byOwner.Get(owner); at != nil && at.position != nil {
 		p, at.position = at.position, nil
-		at.n++
+		at.undone++
 	}
 	return p
 }

@@ -13,7 +13,7 @@ import (
 // Save implements [guard.Saver]. It checks the lease before it writes, since a value that a former
 // holder left on a single node would be the newest one for the next reader.
 func (q *quorum) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.Version, error) {
-	owned, _, err := q.owned(ctx, l)
+	owned, err := q.owned(ctx, l)
 	if err != nil {
 		return guard.Version{}, err
 	}
@@ -79,10 +79,10 @@ func (q *quorum) readRepaired(ctx context.Context, name string, voters []*node) 
 		}
 		v := read.newest()
 		have := read.having(v.Version)
-		if len(have) == len(read.leases) {
+		if len(have) == read.count(accepted) {
 			return v, nil
 		}
-		copied, err := q.spread(ctx, name, v, have)
+		copied, err := q.repairValue(ctx, name, v, have)
 		if err != nil {
 			return guard.Saved{}, err
 		}
@@ -98,11 +98,11 @@ func (q *quorum) readRepaired(ctx context.Context, name string, voters []*node) 
 // earlier holder can still have confirmed. Their unconfirmed writes, on other nodes or still on the
 // way, must never be the newest afterwards, so the result needs a version above all of theirs.
 func (q *quorum) loadAsHolder(ctx context.Context, l guard.Lease) (guard.Saved, error) {
-	owned, b, err := q.owned(ctx, l)
+	owned, err := q.owned(ctx, l)
 	if err != nil {
 		return guard.Saved{}, err
 	}
-	q.linger(ctx, b, owned)
+	owned.linger(ctx)
 	floor := guard.Version{Token: l.Token - 1, Count: sealCount}
 	if len(owned.having(owned.newest().Version)) == len(q.nodes) {
 		floor = guard.Version{} // No node has such a write, and none would accept one.
@@ -150,71 +150,71 @@ func (q *quorum) loadInTurn(ctx context.Context, l guard.Lease) (guard.Saved, er
 
 // owned returns the stored versions of a majority on which l stands. The zero version that it
 // offers them is never stored.
-func (q *quorum) owned(ctx context.Context, l guard.Lease) (*votes, *ballot, error) {
+func (q *quorum) owned(ctx context.Context, l guard.Lease) (*tally, error) {
 	if l.Owner == "" {
-		return nil, nil, &guard.LostError{Name: l.Name, Token: l.Token, Reason: guard.LostGone}
+		return nil, &guard.LostError{Name: l.Name, Token: l.Token, Reason: guard.LostGone}
 	}
-	return q.majority(ctx, l, q.nodes, func(ctx context.Context, n *node) reply { return n.save(ctx, l, guard.Saved{}) })
+	return q.askMajority(ctx, l, q.nodes, func(ctx context.Context, n *node) answer { return n.save(ctx, l, guard.Saved{}) })
 }
 
 // write stores v on a majority that checks the owner, and copies it to the nodes that lack the lease.
 func (q *quorum) write(ctx context.Context, l guard.Lease, v guard.Saved) (guard.Version, error) {
-	written, b, err := q.majority(ctx, l, q.nodes, func(ctx context.Context, n *node) reply { return n.save(ctx, l, v) })
+	written, err := q.askMajority(ctx, l, q.nodes, func(ctx context.Context, n *node) answer { return n.save(ctx, l, v) })
 	if err != nil {
 		return guard.Version{}, err
 	}
-	q.linger(ctx, b, written)
-	if written.lost > 0 {
-		_, _ = q.spread(ctx, l.Name, v, written.having(v.Version)) // The next reader makes up for a failure.
+	written.linger(ctx)
+	if written.count(lost) > 0 {
+		_, _ = q.repairValue(ctx, l.Name, v, written.having(v.Version)) // The next reader makes up for a failure.
 	}
 	return written.newest().Version, nil
 }
 
-// spread copies v to all nodes but those that have it.
-func (q *quorum) spread(ctx context.Context, name string, v guard.Saved, have []*node) (*votes, error) {
-	copied, b, err := q.majority(ctx, named(name), q.nodes, func(ctx context.Context, n *node) reply {
+// repairValue copies v to all nodes but those that have it.
+func (q *quorum) repairValue(ctx context.Context, name string, v guard.Saved, have []*node) (*tally, error) {
+	copied, err := q.askMajority(ctx, named(name), q.nodes, func(ctx context.Context, n *node) answer {
 		if slices.Contains(have, n) {
-			return reply{found: &found{saved: v}}
+			return answer{found: &found{saved: v}}
 		}
 		return n.save(ctx, named(name), v)
 	})
 	if err == nil {
-		q.linger(ctx, b, copied)
+		copied.linger(ctx)
 	}
 	return copied, err
 }
 
 // read returns the values of all nodes that answer in time, which include a majority of voters.
-func (q *quorum) read(ctx context.Context, name string, voters []*node) (*votes, error) {
-	read, b, err := q.majority(ctx, named(name), voters, func(ctx context.Context, n *node) reply { return n.load(ctx, name) })
+func (q *quorum) read(ctx context.Context, name string, voters []*node) (*tally, error) {
+	read, err := q.askMajority(ctx, named(name), voters, func(ctx context.Context, n *node) answer { return n.load(ctx, name) })
 	if err == nil {
-		q.linger(ctx, b, read)
+		read.linger(ctx)
 	}
 	return read, err
 }
 
-func (n *node) load(ctx context.Context, name string) reply {
+func (n *node) load(ctx context.Context, name string) answer {
 	var v guard.Saved
 	err := use(n, func(s guard.Saver) (err error) {
 		v, err = s.Load(ctx, named(name))
 		return err
 	})
-	return reply{found: &found{saved: v, at: time.Now()}, err: err}
+	return answer{found: &found{saved: v, at: time.Now()}, err: err}
 }
 
-func (n *node) save(ctx context.Context, l guard.Lease, v guard.Saved) reply {
+func (n *node) save(ctx context.Context, l guard.Lease, v guard.Saved) answer {
 	l.Grace = true
 	var stored found
 	err := use(n, func(s guard.Saver) (err error) {
 		stored.saved.Version, err = s.Save(ctx, l, v)
 		return err
 	})
-	return reply{found: &stored, err: err}
+	return answer{found: &stored, err: err}
 }
 
 // newest returns the value with the highest version as of now, with the median of the nodes' clocks.
-func (v *votes) newest() guard.Saved {
-	best := slices.MaxFunc(v.leases, func(a, b reply) int {
+func (t *tally) newest() guard.Saved {
+	best := slices.MaxFunc(slices.Collect(t.all(accepted)), func(a, b *slot) int {
 		return cmp.Or(a.saved.Version.Compare(b.saved.Version), cmp.Compare(a.saved.Keep, b.saved.Keep))
 	})
 	saved := best.saved
@@ -222,7 +222,7 @@ func (v *votes) newest() guard.Saved {
 		saved.Keep = max(saved.Keep-time.Since(best.at).Truncate(time.Millisecond), time.Millisecond)
 	}
 	var clocks []time.Time
-	for _, a := range v.leases {
+	for a := range t.all(accepted) {
 		if !a.saved.Time.IsZero() {
 			clocks = append(clocks, a.saved.Time.Add(time.Since(a.at)))
 		}
@@ -234,8 +234,8 @@ func (v *votes) newest() guard.Saved {
 }
 
 // having returns the nodes that have at least the given version.
-func (v *votes) having(version guard.Version) (nodes []*node) {
-	for _, a := range v.leases {
+func (t *tally) having(version guard.Version) (nodes []*node) {
+	for a := range t.all(accepted) {
 		if a.saved.Version.Compare(version) >= 0 {
 			nodes = append(nodes, a.node)
 		}

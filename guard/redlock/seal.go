@@ -43,7 +43,7 @@ func (q *quorum) settle(ctx context.Context, name string, voters []*node, floor 
 		if err != nil {
 			return guard.Saved{}, err
 		}
-		claims, _, err := q.majority(ctx, named(name), q.nodes, func(ctx context.Context, n *node) reply { return n.load(ctx, name+claimSuffix) })
+		claims, err := q.askMajority(ctx, named(name), q.nodes, func(ctx context.Context, n *node) answer { return n.load(ctx, name+claimSuffix) })
 		if err != nil {
 			return guard.Saved{}, err
 		}
@@ -70,7 +70,7 @@ func (q *quorum) seal(ctx context.Context, name string, v guard.Saved, above gua
 		Version: guard.Version{Token: above.Token, Count: above.Count + 1 + rand.Int64N(claimStep)},
 		Keep:    v.Keep, // A seal that has reached only one node lasts that long.
 	}
-	_, _, err := q.majority(ctx, named(name), q.nodes, func(ctx context.Context, n *node) reply { return n.save(ctx, named(name+claimSuffix), claim) })
+	_, err := q.askMajority(ctx, named(name), q.nodes, func(ctx context.Context, n *node) answer { return n.save(ctx, named(name+claimSuffix), claim) })
 	if err != nil {
 		return v, err
 	}
@@ -80,7 +80,7 @@ func (q *quorum) seal(ctx context.Context, name string, v guard.Saved, above gua
 	}
 	sealed := read.newest()
 	sealed.Version = claim.Version
-	copied, err := q.spread(ctx, name, sealed, nil)
+	copied, err := q.repairValue(ctx, name, sealed, nil)
 	if err != nil || copied.newest().Version != sealed.Version {
 		return v, err
 	}
