@@ -28,9 +28,9 @@ func (e *engine) releasePlain(ctx context.Context, l *guard.Lease) (result, erro
 	node := e.lanes.Node(l.Name) // The name is the hash tag of its keys.
 	known, _ := e.natives.Load(node)
 	n, _ := known.(native)
-	// Keep extends the trace, and the nodes of a redlock may have other tokens. The script cannot see a
-	// proxy, so a single release tries a new command, and leaves a long pause behind if that fails.
-	if n.command == nil || l.Keep || l.Nodes != 0 ||
+	// Keep extends the trace, so l does not show the stored value. The script cannot see a proxy, so a
+	// single release tries a new command, and leaves a long pause behind if that fails.
+	if n.command == nil || l.Keep ||
 		!n.worked && !e.natives.CompareAndSwap(node, known, native{askAt: time.Now().Add(time.Hour)}) {
 		return e.releaseByScript(ctx, l, node, n.command == nil && time.Until(n.askAt) <= 0)
 	}

@@ -258,8 +258,12 @@ func TestNativeReleaseKnowsTheValue(t *testing.T) {
 		r.frees(l, "native")
 
 		l = acquire(r, r.store, request("redlock"))
-		l.Token, l.Nodes = l.Token-1, 3
-		r.frees(l, "script")
+		l.Nodes = 3
+		r.frees(l, "native")
+
+		l = acquire(r, r.store, request("another token"))
+		l.Token--
+		r.frees(l, "native script")
 
 		kept := request("kept")
 		kept.Keep = true
@@ -352,12 +356,12 @@ func TestNativeReleaseIsChosenForEachNodeOfACluster(t *testing.T) {
 func TestNativeReleaseAllocatesNoMoreThanTheScript(t *testing.T) {
 	rdb := redistest.CurrentRedis.Start(t).Client(t, redistest.Unhurried)
 	store, r := newStore(t, rdb), request("x")
-	count := func(nodes uint8) float64 {
+	count := func(byScript bool) float64 {
 		least := math.Inf(1)
 		for range 100 { // Others allocate too, and the race detector empties pools.
 			least = min(least, testing.AllocsPerRun(1, func() {
 				l, _ := store.Acquire(t.Context(), r)
-				l.Nodes = nodes
+				l.Keep = byScript
 				if err := store.Release(t.Context(), l); err != nil {
 					t.Error(err)
 				}
@@ -365,7 +369,7 @@ func TestNativeReleaseAllocatesNoMoreThanTheScript(t *testing.T) {
 		}
 		return least
 	}
-	assert.LessOrEqual(t, count(0), count(3))
+	assert.LessOrEqual(t, count(false), count(true))
 }
 
 func TestNativeReleaseKeepsTheContract(t *testing.T) {

@@ -44,6 +44,12 @@ func (k Kind) Start(t testing.TB, args ...string) *Server {
 	return startAll(t, 1, setup{kind: k, args: args})[0]
 }
 
+// Nodes is [Nodes] for servers of this kind.
+func (k Kind) Nodes(t testing.TB, n int, args ...string) []*Server {
+	t.Helper()
+	return startAll(t, n, setup{kind: k, args: args})
+}
+
 // Binary returns the path of the redis-server to start. See [proc.Check] for what happens without one.
 func Binary(t testing.TB) string {
 	t.Helper()
