@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -91,6 +92,7 @@ func (t *tally) ask(ctx context.Context, ttl time.Duration, request func(context
 	for i := range t.slots {
 		s := &t.slots[i]
 		go func() {
+			growStack()
 			s.finish(request(ctx, s))
 			t.arrived <- s
 			if running.Add(-1) == 0 {
@@ -98,6 +100,15 @@ func (t *tally) ask(ctx context.Context, ttl time.Duration, request func(context
 			}
 		}()
 	}
+}
+
+// growStack makes room for a request through redisstore and go-redis while the stack is still cheap to copy. Growing
+// it step by step took a fifth of the client's processor time, and half of this size saved nothing.
+//
+//go:noinline
+func growStack() {
+	var frame [10 << 10]byte
+	runtime.KeepAlive(&frame)
 }
 
 // askMajority asks all nodes, and returns once enough of the voters have accepted to make a majority of all nodes.

@@ -1,5 +1,31 @@
-// Package redlock makes one lock of several independent Redis servers: Redlock, with
-// fencing tokens.
+// Package redlock makes one lock of several independent Redis servers, its nodes, by the Redlock
+// algorithm with fencing tokens. A lease takes one round:
+//
+//  1. Propose a token that is a little ahead of the nodes' clocks.
+//  2. Ask all nodes at once. A node on which the name is free grants the proposal, or a higher token if
+//     its clock or its last token requires that.
+//  3. Count the answers until a majority has granted the same token. If a majority has granted different
+//     ones, write the highest back to it.
+//  4. Check the time. The TTL counts from before step 2, and a lease that has run out is not returned.
+//  5. Without a lease, undo the round: release on each node that has granted, or may still grant. The next
+//     round has a new owner, so that no late request of this one can touch it.
+//
+// A renewal or a release also asks all nodes, and returns once a majority has confirmed it. A renewal then
+// repairs the nodes that have lost the lease. Any two majorities share a node, which is why there is one
+// holder and why tokens rise. [New] says what that needs of clocks and restarts.
+//
+// The file round.go has these steps from top to bottom.
+//
+// # The order of requests
+//
+// A call returns while slower nodes are still being asked. On each node, an acquire therefore waits for the
+// earlier releases of its name, and a renewal or a release waits for its own acquire. Only the request to that node
+// waits, and for no longer than four times the node's recent round trip, or 50 ms if that is more. An acquire
+// that is still waiting when a majority has released its lease is never sent.
+//
+// A release that is later than that, or has failed and is being repeated, can be overtaken. The node then
+// refuses the next lease until a renewal repairs it, but it does not make a lost lease read [guard.LostTaken].
+// All this holds among the calls on one result of New. A late release of another process can still do that.
 //
 // # The queue
 //

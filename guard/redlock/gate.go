@@ -94,7 +94,7 @@ func (r *round) askOneByOne(ctx context.Context, gate *tally, rivals *rivalry) *
 				return held
 			}
 		}
-		if ctx.Err() != nil {
+		if closed(ctx.Done()) {
 			break
 		}
 	}
