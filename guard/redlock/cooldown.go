@@ -78,7 +78,7 @@ func (q *quorum) repairCoolDown(ctx context.Context, want guard.State, nodes []*
 // finds the copy or makes the check fail; see [quorum.Break].
 func (q *quorum) repairCoolDownOn(ctx context.Context, want guard.State, n *node) {
 	var before []guard.State
-	err := use(n, func(i guard.Inspector) (err error) {
+	err := askPart(n, func(i guard.Inspector) (err error) {
 		before, _, err = i.Inspect(ctx, want.Name)
 		return err
 	})
@@ -90,7 +90,7 @@ func (q *quorum) repairCoolDownOn(ctx context.Context, want guard.State, n *node
 		return
 	}
 	if len(before) > 0 && before[0].Rests { // It was seen before that of the majority, so it is not a newer one.
-		_ = use(n, func(i guard.Inspector) error { return i.Break(ctx, want.Name, before[0].Token) })
+		_ = askPart(n, func(i guard.Inspector) error { return i.Break(ctx, want.Name, before[0].Token) })
 	}
 	r := guard.Request{Name: want.Name, Owner: ownerOf(rand.Text(), 1), TTL: shortTTL, Label: want.Holder, Trace: want.Trace, Grace: true}
 	token, err := n.acquireForRepair(ctx, r, nil)

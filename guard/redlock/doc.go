@@ -19,13 +19,20 @@
 // # The order of requests
 //
 // A call returns while slower nodes are still being asked. On each node, an acquire therefore waits for the
-// earlier releases of its name, and a renewal or a release waits for its own acquire. Only the request to that node
-// waits, and for no longer than four times the node's recent round trip, or 50 ms if that is more. An acquire
-// that is still waiting when a majority has released its lease is never sent.
+// earlier releases of its name, and a renewal or a release waits for its own acquire. The requests to the other
+// nodes do not wait. An acquire that is still waiting when a majority has released its lease is never sent.
 //
-// A release that is later than that, or has failed and is being repeated, can be overtaken. The node then
-// refuses the next lease until a renewal repairs it, but it does not make a lost lease read [guard.LostTaken].
-// All this holds among the calls on one result of New. A late release of another process can still do that.
+// The wait ends after four of the node's recent round trips, or after 50 ms if that is longer. It ends sooner for an
+// acquire whose deadline is near. The order has these limits:
+//
+//   - A release that takes longer, or that has failed and is being repeated, can be overtaken. The node then lacks
+//     the next lease until a renewal repairs it. It does not make a lost lease read [guard.LostTaken].
+//   - The order holds among the calls on one result of New. A late release of another process can still make a
+//     lost lease read LostTaken.
+//   - A node that is farther away than the others gets a name one round trip later if this process has just released it.
+//     That slows a round that needs this node, which is common only among waiters that poll.
+//   - A node that gets an acquire more than 5 ms later than the majority grants a higher token, which the first renewal
+//     repairs. If another node fails before that, Inspect may find no majority for the holder.
 //
 // # The queue
 //

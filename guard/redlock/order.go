@@ -3,6 +3,7 @@ package redlock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -41,6 +42,7 @@ const (
 type ordered struct {
 	name, owner string
 	kind        kind
+	deadline    time.Time // The caller of an acquire stops waiting then. It is zero if the caller has no limit.
 
 	// The node's mutex protects these.
 	progress progress
@@ -92,6 +94,22 @@ func (s *slot) awaitTurn(ctx context.Context) bool {
 	return true
 }
 
+// onlyHeldBackRemain reports whether all requests without an answer are still waiting for their turn.
+func (t *tally) onlyHeldBackRemain() bool {
+	return t.countIf(pending, (*slot).isHeldBack) == t.count(pending)
+}
+
+// isHeldBack reports whether s is unsent, and follows a request that is still open.
+func (s *slot) isHeldBack() bool {
+	s.node.mu.Lock()
+	defer s.node.mu.Unlock()
+	return s.isHeldBackLocked()
+}
+
+func (s *slot) isHeldBackLocked() bool {
+	return s.progress == unsent && slices.ContainsFunc(s.earlierLocked(), s.follows)
+}
+
 // obstacle returns the channels that are closed at the end of a request that s follows, and of s itself.
 // Both are nil if s has nothing to wait for.
 func (s *slot) obstacle() (earlier, own <-chan struct{}) {
@@ -121,18 +139,25 @@ func (s *slot) overLocked() <-chan struct{} {
 	return s.over
 }
 
-// patience returns how long s waits for its turn. An acquire leaves most of its time to the request itself, because
-// an acquire that times out does more harm than one that is refused.
+// patience returns how long s waits for its turn.
+//
+// An acquire uses only a part of the time that the request itself can spare. If waiting made it time out, its release
+// would hold back the next acquire in the same way, and so on.
 func (s *slot) patience(ctx context.Context) time.Duration {
-	switch {
-	case s.node.isSilent():
+	n := s.node
+	if n.isSilent() {
 		return 0
-	case s.kind == acquires:
-		deadline, _ := ctx.Deadline() // Every request to a node has one.
-		return min(s.node.worthWaiting(), time.Until(deadline)/4)
 	}
-	patience, _ := s.node.patience()
-	return patience
+	if s.kind != acquires {
+		patience, _ := n.patience()
+		return patience
+	}
+	deadline, _ := ctx.Deadline() // Every request to a node has one.
+	if !s.deadline.IsZero() && s.deadline.Before(deadline) {
+		deadline = s.deadline
+	}
+	spare := time.Until(deadline) - n.roundTrip()
+	return min(n.worthWaiting(), spare/4)
 }
 
 // acquire asks the node for a lease when it is the turn of s, unless the request is withdrawn by then.
@@ -176,13 +201,38 @@ func (s *slot) release(ctx context.Context, l guard.Lease) error {
 	return err
 }
 
-// overtakesRelease reports whether an earlier release of the name is still on its way to the node, or has failed and
-// will be repeated. The node may then have a lease that is over, so it cannot tell whether the name is taken.
+// errHeldBack is the answer in place of a node that has not been asked for the lease yet.
+var errHeldBack = fmt.Errorf("%w: the lease is still waiting for an earlier release", guard.ErrUnavailable)
+
+// saveAsHolder stores v on n if l stands there. It does not ask a node whose acquire is held back. The caller lingers
+// for all answers, and repairing that node takes fewer round trips than waiting for the release and the acquire.
+func (n *node) saveAsHolder(ctx context.Context, l guard.Lease, v guard.Saved) answer {
+	n.mu.Lock()
+	open := n.open[l.Name]
+	heldBack := slices.ContainsFunc(open, func(s *slot) bool { return s.owner == l.Owner && s.kind == acquires && s.isHeldBackLocked() })
+	overtakes := n.owesReleaseLocked(l.Name, open)
+	n.mu.Unlock()
+	if heldBack {
+		return answer{err: errHeldBack}
+	}
+	a := n.save(ctx, l, v)
+	if overtakes {
+		a.err = goneIfTaken(a.err)
+	}
+	return a
+}
+
 func (s *slot) overtakesRelease() bool {
 	s.node.mu.Lock()
 	defer s.node.mu.Unlock()
-	isRelease := func(earlier *slot) bool { return earlier.kind == releases }
-	return s.node.dirtyNames[s.name] > 0 || slices.ContainsFunc(s.earlierLocked(), isRelease)
+	return s.node.owesReleaseLocked(s.name, s.earlierLocked())
+}
+
+// owesReleaseLocked reports whether a release of the name is among the open requests, or has failed and will be
+// repeated. The node may then have a lease that is over, so it cannot tell whether the name is taken.
+func (n *node) owesReleaseLocked(name string, open []*slot) bool {
+	isRelease := func(s *slot) bool { return s.kind == releases }
+	return n.dirtyNames[name] > 0 || slices.ContainsFunc(open, isRelease)
 }
 
 func goneIfTaken(err error) error {

@@ -2,10 +2,12 @@ package redlock
 
 import (
 	"context"
+	"runtime"
 	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -51,5 +53,21 @@ func TestNothingIsKeptOfARoundThatIsReleasedRenewedOrUndone(t *testing.T) {
 			assert.Empty(t, n.open)
 			assert.Empty(t, n.dirtyNames)
 		}
+	})
+}
+
+func TestAKeptRoundDoesNotKeepTheValuesOfItsContext(t *testing.T) {
+	type key struct{}
+	synctest.Test(t, func(t *testing.T) {
+		q, err := New([]guard.Store{memstore.New(), memstore.New(), memstore.New()})
+		require.NoError(t, err)
+		value := new([1 << 10]byte)
+		watched := weak.Make(value)
+		_, err = q.Acquire(context.WithValue(t.Context(), key{}, value), guard.Request{Name: "x", Owner: "a", TTL: time.Minute})
+		require.NoError(t, err)
+		time.Sleep(2 * time.Second) // The runtime may keep a stopped timer until it is due.
+		runtime.GC()
+		assert.Nil(t, watched.Value())
+		runtime.KeepAlive(q)
 	})
 }

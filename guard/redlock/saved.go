@@ -3,6 +3,7 @@ package redlock
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -154,17 +155,18 @@ func (q *quorum) owned(ctx context.Context, l guard.Lease) (*tally, error) {
 	if l.Owner == "" {
 		return nil, &guard.LostError{Name: l.Name, Token: l.Token, Reason: guard.LostGone}
 	}
-	return q.askMajority(ctx, l, q.nodes, func(ctx context.Context, n *node) answer { return n.save(ctx, l, guard.Saved{}) })
+	return q.askMajority(ctx, l, q.nodes, func(ctx context.Context, n *node) answer { return n.saveAsHolder(ctx, l, guard.Saved{}) })
 }
 
 // write stores v on a majority that checks the owner, and copies it to the nodes that lack the lease.
 func (q *quorum) write(ctx context.Context, l guard.Lease, v guard.Saved) (guard.Version, error) {
-	written, err := q.askMajority(ctx, l, q.nodes, func(ctx context.Context, n *node) answer { return n.save(ctx, l, v) })
+	written, err := q.askMajority(ctx, l, q.nodes, func(ctx context.Context, n *node) answer { return n.saveAsHolder(ctx, l, v) })
 	if err != nil {
 		return guard.Version{}, err
 	}
 	written.linger(ctx)
-	if written.count(lost) > 0 {
+	heldBack := written.countIf(failed, func(s *slot) bool { return errors.Is(s.err, errHeldBack) })
+	if written.count(lost)+heldBack > 0 {
 		_, _ = q.repairValue(ctx, l.Name, v, written.having(v.Version)) // The next reader makes up for a failure.
 	}
 	return written.newest().Version, nil
@@ -195,7 +197,7 @@ func (q *quorum) read(ctx context.Context, name string, voters []*node) (*tally,
 
 func (n *node) load(ctx context.Context, name string) answer {
 	var v guard.Saved
-	err := use(n, func(s guard.Saver) (err error) {
+	err := askPart(n, func(s guard.Saver) (err error) {
 		v, err = s.Load(ctx, named(name))
 		return err
 	})
@@ -205,7 +207,7 @@ func (n *node) load(ctx context.Context, name string) answer {
 func (n *node) save(ctx context.Context, l guard.Lease, v guard.Saved) answer {
 	l.Grace = true
 	var stored found
-	err := use(n, func(s guard.Saver) (err error) {
+	err := askPart(n, func(s guard.Saver) (err error) {
 		stored.saved.Version, err = s.Save(ctx, l, v)
 		return err
 	})

@@ -74,7 +74,8 @@ func (q *quorum) seal(ctx context.Context, name string, v guard.Saved, above gua
 	if err != nil {
 		return v, err
 	}
-	read, err := q.read(ctx, name, q.nodes)
+	// Any majority will do. The slower nodes were heard a moment ago, and get the seal below.
+	read, err := q.askMajority(ctx, named(name), q.nodes, func(ctx context.Context, n *node) answer { return n.load(ctx, name) })
 	if err != nil || read.newest().Version != v.Version {
 		return v, err
 	}

@@ -1,0 +1,81 @@
+package redlock_test
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/guard"
+)
+
+// A native release compares the token, so it would fail with that of the majority.
+func TestEachNodeIsReleasedWithTheTokenThatItHas(t *testing.T) {
+	const ahead = 10_000_000
+	for name, tc := range map[string]struct {
+		marks   []fence.Token // The last token of each node is this far ahead.
+		renewed bool
+		differs bool // The third node keeps another token than the lease has.
+	}{
+		"a higher token on a minority":   {marks: []fence.Token{0, 0, ahead}, differs: true},
+		"a lower token on a minority":    {marks: []fence.Token{ahead, ahead, 0}, differs: true},
+		"raised by a renewal":            {marks: []fence.Token{ahead, ahead, 0}, renewed: true},
+		"raised after a write-back":      {marks: []fence.Token{ahead, 2 * ahead, 0}},
+		"higher than the one agreed on":  {marks: []fence.Token{ahead, 2 * ahead, 3 * ahead}, differs: true},
+		"lowered by a renewal's repairs": {marks: []fence.Token{0, 0, ahead}, renewed: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				nodes, q := newRecorders(t)
+				for i, n := range nodes {
+					raiseLastToken(t, n.Store, tc.marks[i])
+				}
+				nodes[2].delay("acquire", moment)
+				if tc.marks[0] != tc.marks[1] { // The first two nodes then get a write-back.
+					awaitSilence(t, nodes[2], q)
+				}
+				l := take(t, q, "x", "a", time.Minute)
+				time.Sleep(time.Second)
+				if tc.renewed {
+					_, err := q.Renew(t.Context(), l)
+					require.NoError(t, err)
+					time.Sleep(time.Second)
+				}
+				var stored, released []fence.Token
+				for _, n := range nodes {
+					holders, _, err := n.Inspect(t.Context(), "x")
+					require.NoError(t, err)
+					stored = append(stored, holders[0].Token)
+				}
+				require.NoError(t, q.Release(t.Context(), l))
+				synctest.Wait()
+				for _, n := range nodes {
+					released = append(released, n.tokens["a"])
+				}
+				assert.Equal(t, stored, released)
+				assert.Equal(t, tc.differs, slices.ContainsFunc(stored, func(token fence.Token) bool { return token != l.Token }))
+			})
+		})
+	}
+}
+
+func raiseLastToken(t *testing.T, store guard.Store, by fence.Token) {
+	t.Helper()
+	l := rival(t, store, "x", time.Minute)
+	l.Token += by
+	_, err := store.Renew(t.Context(), l)
+	require.NoError(t, err)
+	require.NoError(t, store.Release(t.Context(), l))
+}
+
+// awaitSilence lets an acquire on n time out, so that the next round does not wait for it.
+func awaitSilence(t *testing.T, n *recorder, q guard.Store) {
+	t.Helper()
+	n.delay("acquire silence", time.Hour)
+	take(t, q, "silence", "silence", time.Minute)
+	time.Sleep(2 * time.Second)
+}
