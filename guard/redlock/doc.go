@@ -22,8 +22,8 @@
 // earlier releases of its name, and a renewal or a release waits for its own acquire. The requests to the other
 // nodes do not wait. An acquire that is still waiting when a majority has released its lease is never sent.
 //
-// The wait ends after four of the node's recent round trips, or after 50 ms if that is longer. It ends sooner for an
-// acquire whose deadline is near. The order has these limits:
+// The wait ends after four of the node's recent round trips, or after 50 ms if that is longer. An acquire waits for at
+// most a quarter of the time that it can spare, and not at all on a node that is failing. The order has these limits:
 //
 //   - A release that takes longer, or that has failed and is being repeated, can be overtaken. The node then lacks
 //     the next lease until a renewal repairs it. It does not make a lost lease read [guard.LostTaken].
