@@ -75,7 +75,7 @@ func TestAWriteBackDoesNotWaitForAHeldBackNode(t *testing.T) {
 }
 
 func TestAHeldBackNodeCostsALoadOrASaveNoFurtherRoundTripToIt(t *testing.T) {
-	for verb, trips := range map[string]time.Duration{"load": 2, "save": 1} {
+	for verb, takes := range map[string]time.Duration{"load": 2 * soon, "save": soon} {
 		t.Run(verb, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				nodes, q := newRecorders(t)
@@ -97,7 +97,7 @@ func TestAHeldBackNodeCostsALoadOrASaveNoFurtherRoundTripToIt(t *testing.T) {
 					_, err = saver.Load(t.Context(), l)
 				}
 				require.NoError(t, err)
-				assert.Equal(t, trips*soon, time.Since(began))
+				assert.Equal(t, takes, time.Since(began))
 				stored, err := nodes[2].Store.Load(t.Context(), l)
 				require.NoError(t, err)
 				assert.Equal(t, want.Value, stored.Value)
