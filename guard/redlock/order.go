@@ -79,13 +79,17 @@ func (s *slot) awaitTurn(ctx context.Context) bool {
 	if earlier == nil {
 		return true
 	}
-	patience := time.NewTimer(s.patience(ctx))
-	defer patience.Stop()
+	patience := s.patience(ctx)
+	if patience <= 0 {
+		return false
+	}
+	timer := time.NewTimer(patience)
+	defer timer.Stop()
 	for ; earlier != nil; earlier, own = s.obstacle() {
 		select {
 		case <-earlier:
 		case <-own:
-		case <-patience.C:
+		case <-timer.C:
 			return false
 		case <-ctx.Done():
 			return false

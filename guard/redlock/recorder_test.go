@@ -80,10 +80,12 @@ func (n *recorder) serve(ctx context.Context, verb, label string, run func() err
 	n.mu.Lock()
 	delay := n.delays[verb] + n.delays[request]
 	n.mu.Unlock()
-	select {
-	case <-time.After(delay):
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	if delay > 0 { // Timers that are due at once can crash the race detector in a bubble.
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
