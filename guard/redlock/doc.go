@@ -29,8 +29,8 @@
 //     the next lease until a renewal repairs it. It does not make a lost lease read [guard.LostTaken].
 //   - The order holds among the calls on one result of New. A late release of another process can still make a
 //     lost lease read LostTaken.
-//   - A node that is farther away than the others gets a name one round trip later if this process has just released it.
-//     That slows a round that needs this node, which is common only among waiters that poll.
+//   - If this process has just released a name, a distant node gets the next acquire up to one round trip later. That
+//     slows a round that needs this node for its majority, as the rounds of polling waiters often do.
 //   - A node that gets an acquire more than 5 ms later than the majority grants a higher token, which the first renewal
 //     repairs. If another node fails before that, Inspect may find no majority for the holder.
 //

@@ -16,7 +16,8 @@ import (
 //   - An acquire waits for the earlier releases of its name, or the node would refuse it for a lease that is over.
 //   - A renewal or a release waits for the earlier acquires of its owner, or it would find no lease.
 //
-// Each request waits on its own goroutine, and only as long as the node usually takes. So a frozen node holds up no other.
+// A request is open until it is answered or withdrawn, and held back while it waits in this way. It waits on its own
+// goroutine and for a limited time, so a frozen node delays no other.
 
 // kind is what a request does.
 type kind uint8
@@ -145,8 +146,8 @@ func (s *slot) overLocked() <-chan struct{} {
 
 // patience returns how long s waits for its turn.
 //
-// An acquire uses only a part of the time that the request itself can spare. If waiting made it time out, its release
-// would hold back the next acquire in the same way, and so on.
+// An acquire waits for at most a quarter of the time that its deadline leaves after one round trip. If waiting made it
+// time out, the release that undoes it would hold back the next acquire in the same way, and so on.
 func (s *slot) patience(ctx context.Context) time.Duration {
 	n := s.node
 	if n.isSilent() {
@@ -208,8 +209,8 @@ func (s *slot) release(ctx context.Context, l guard.Lease) error {
 // errHeldBack is the answer in place of a node that has not been asked for the lease yet.
 var errHeldBack = fmt.Errorf("%w: the lease is still waiting for an earlier release", guard.ErrUnavailable)
 
-// saveAsHolder stores v on n if l stands there. It does not ask a node whose acquire is held back. The caller lingers
-// for all answers, and repairing that node takes fewer round trips than waiting for the release and the acquire.
+// saveAsHolder stores v on n if l stands there. It fails at once if the acquire of l is still held back on n.
+// The caller then repairs n, which takes fewer round trips than waiting for the earlier release and the acquire.
 func (n *node) saveAsHolder(ctx context.Context, l guard.Lease, v guard.Saved) answer {
 	n.mu.Lock()
 	open := n.open[l.Name]
