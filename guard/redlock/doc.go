@@ -19,8 +19,9 @@
 // # The order of requests
 //
 // A call returns while slower nodes are still being asked. On each node, an acquire therefore waits for the
-// earlier releases of its name, and a renewal or a release waits for its own acquire. The requests to the other
-// nodes do not wait. An acquire that is still waiting when a majority has released its lease is never sent.
+// earlier releases of its name, a renewal or a release waits for its own acquire, and a Break waits for all of these.
+// The requests to the other nodes do not wait. An acquire that is still waiting when a majority has released its lease
+// is never sent.
 //
 // The wait ends after four of the node's recent round trips, or after 50 ms if that is longer. An acquire waits for at
 // most a quarter of the time that it can spare, and not at all on a node that is failing. The order has these limits:

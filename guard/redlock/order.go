@@ -15,6 +15,7 @@ import (
 //
 //   - An acquire waits for the earlier releases of its name, or the node would refuse it for a lease that is over.
 //   - A renewal or a release waits for the earlier acquires of its owner, or it would find no lease.
+//   - A Break waits for all earlier requests for its name, or it would miss a lease, or end one that is released.
 //
 // A request is open until it is answered or withdrawn, and held back while it waits in this way. It waits on its own
 // goroutine and for a limited time, so a frozen node delays no other.
@@ -27,6 +28,7 @@ const (
 	acquires
 	renews
 	releases
+	breaks
 )
 
 // progress is how far a request has come.
@@ -68,6 +70,9 @@ func (s *slot) enter(k kind, r guard.Request) {
 
 // follows reports whether s has to wait for an earlier request for its name.
 func (s *slot) follows(earlier *slot) bool {
+	if s.kind == breaks {
+		return true
+	}
 	if s.kind == acquires {
 		return earlier.kind == releases
 	}

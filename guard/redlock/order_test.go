@@ -65,6 +65,26 @@ func TestARenewalAndAReleaseFollowTheirOwnAcquire(t *testing.T) {
 	})
 }
 
+// A Break that overtook the acquire left the lease on that node, and one that overtook the release found a lease to end.
+func TestABreakFollowsTheEarlierRequestsForItsName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes, q := newRecorders(t)
+		inspector, _ := guard.As[guard.Inspector](q)
+		nodes[2].delay("acquire a", moment)
+		l := take(t, q, "x", "a", time.Minute)
+		require.NoError(t, inspector.Break(t.Context(), "x", l.Token))
+		time.Sleep(time.Second)
+		assert.True(t, free(t, nodes[2].Store, "x"))
+
+		nodes[2].delay("release b", moment)
+		l = take(t, q, "y", "b", time.Minute)
+		synctest.Wait()
+		require.NoError(t, q.Release(t.Context(), l))
+		assert.ErrorIs(t, inspector.Break(t.Context(), "y", l.Token), guard.ErrLost)
+		time.Sleep(time.Second)
+	})
+}
+
 func TestAReleaseDoesNotWaitForTheAcquireOfAnotherOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, q := newRecorders(t)
