@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -153,6 +154,12 @@ func free(t *testing.T, store guard.Store, name string) bool {
 }
 
 func nothing(context.Context) error { return nil }
+
+// askEveryNode lasts until all nodes have been asked for the lease. An acquire that is unsent at the release is withdrawn.
+func askEveryNode(context.Context) error {
+	synctest.Wait()
+	return nil
+}
 
 func hang(ctx context.Context) error {
 	<-ctx.Done()

@@ -19,9 +19,9 @@ func TestQuorumFrozenNodeGetsOneRequestAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes, q := newQuorum(t, 3)
 		g := newGuard(t, q, guard.TTL(4*time.Second))
-		require.NoError(t, guard.Do(t.Context(), g.Name("warm"), nothing))
+		require.NoError(t, guard.Do(t.Context(), g.Name("warm"), askEveryNode))
 		nodes[1].mode.Store(frozen)
-		require.NoError(t, guard.Do(t.Context(), g.Name("first"), nothing))
+		require.NoError(t, guard.Do(t.Context(), g.Name("first"), askEveryNode))
 		time.Sleep(2 * time.Second) // the limit is one
 		before := nodes[1].acquires.Load()
 		for i := range 1000 {
@@ -32,7 +32,7 @@ func TestQuorumFrozenNodeGetsOneRequestAtATime(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		released := nodes[1].releases.Load()
 		assert.LessOrEqual(t, released, int32(50))
-		require.NoError(t, guard.Do(t.Context(), g.Name("warm"), nothing))
+		require.NoError(t, guard.Do(t.Context(), g.Name("warm"), askEveryNode))
 		synctest.Wait()
 		assert.Greater(t, nodes[1].releases.Load(), released, "it is in use again")
 	})

@@ -220,7 +220,7 @@ func (n *node) saveAsHolder(ctx context.Context, l guard.Lease, v guard.Saved) a
 	n.mu.Lock()
 	open := n.open[l.Name]
 	heldBack := slices.ContainsFunc(open, func(s *slot) bool { return s.owner == l.Owner && s.kind == acquires && s.isHeldBackLocked() })
-	overtakes := n.owesReleaseLocked(l.Name, open)
+	overtakes := n.owesReleaseLocked(l.Name, l.Owner, open)
 	n.mu.Unlock()
 	if heldBack {
 		return answer{err: errHeldBack}
@@ -235,13 +235,13 @@ func (n *node) saveAsHolder(ctx context.Context, l guard.Lease, v guard.Saved) a
 func (s *slot) overtakesRelease() bool {
 	s.node.mu.Lock()
 	defer s.node.mu.Unlock()
-	return s.node.owesReleaseLocked(s.name, s.earlierLocked())
+	return s.node.owesReleaseLocked(s.name, s.owner, s.earlierLocked())
 }
 
-// owesReleaseLocked reports whether a release of the name is among the open requests, or has failed and will be
-// repeated. The node may then have a lease that is over, so it cannot tell whether the name is taken.
-func (n *node) owesReleaseLocked(name string, open []*slot) bool {
-	isRelease := func(s *slot) bool { return s.kind == releases }
+// owesReleaseLocked reports whether another owner's release is among the open requests, or a release of the name has
+// failed and will be repeated. The node may then have a lease that is over, so it cannot tell whether the name is taken.
+func (n *node) owesReleaseLocked(name, owner string, open []*slot) bool {
+	isRelease := func(s *slot) bool { return s.kind == releases && s.owner != owner }
 	return n.dirtyNames[name] > 0 || slices.ContainsFunc(open, isRelease)
 }
 

@@ -248,3 +248,26 @@ func TestALateReleaseDoesNotMakeALostLeaseReadTaken(t *testing.T) {
 		})
 	}
 }
+
+// Only the lease of another owner can be mistaken for a rival, so an open release of the same owner hides nothing.
+func TestARepeatedReleaseStillReadsTaken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes, q := newRecorders(t)
+		l := take(t, q, "x", "a", time.Minute)
+		synctest.Wait()
+		for _, n := range nodes {
+			require.NoError(t, n.Store.Release(t.Context(), l))
+		}
+		rival(t, nodes[2].Store, "x", time.Minute)
+		nodes[2].delay("release a", soon)
+		require.ErrorIs(t, q.Release(t.Context(), l), guard.ErrLost)
+		synctest.Wait()
+
+		nodes[0].delay("release a", soon)
+		nodes[2].delay("release a", 0)
+		var lost *guard.LostError
+		require.ErrorAs(t, q.Release(t.Context(), l), &lost)
+		assert.Equal(t, guard.LostTaken, lost.Reason)
+		time.Sleep(time.Second)
+	})
+}

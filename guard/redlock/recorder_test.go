@@ -44,7 +44,9 @@ func newRecorders(t *testing.T) ([]*recorder, guard.Store) {
 	}
 	q, err := redlock.New(stores)
 	require.NoError(t, err)
-	require.NoError(t, q.Release(t.Context(), take(t, q, "warm", "warm", time.Minute))) // The quorum learns that its nodes are fast.
+	warm := take(t, q, "warm", "warm", time.Minute)
+	synctest.Wait() // The quorum learns that all its nodes are fast.
+	require.NoError(t, q.Release(t.Context(), warm))
 	synctest.Wait()
 	for _, n := range nodes {
 		n.takeLog()
