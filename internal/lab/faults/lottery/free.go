@@ -55,7 +55,7 @@ func (g *game) freshLocked(v *visit, token fence.Token) {
 	if !v.plain() {
 		return
 	}
-	lease := g.leases.get(v.owner)
+	lease := g.leases[v.Guard].get(v.owner)
 	if token >= lease.token+guard.TokensPerGrant {
 		g.wrongLocked("a token is used that the store does not know of", "%v: %d, %d after the last one", v, token, token-lease.token)
 	}

@@ -37,7 +37,7 @@ type game struct {
 	idle   int // goroutines of the lock before the first call
 	guards []*guard.Guard
 	uses   []func(context.Context)
-	leases leases
+	leases []*leases // of each Guard
 	lives  []process
 
 	mu       sync.Mutex
@@ -108,7 +108,8 @@ func (g *game) play() error {
 		if i%2 == 1 {
 			options = append(options, guard.Observe(slow{}))
 		}
-		locks, err := guard.New(guard.Stack(store, g.leases.layer), options...)
+		g.leases = append(g.leases, newLeases())
+		locks, err := guard.New(guard.Stack(store, g.leases[i].layer), options...)
 		if err != nil {
 			return err
 		}

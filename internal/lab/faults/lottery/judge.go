@@ -18,7 +18,8 @@ const (
 	tryLimit     = time.Second      // for a call that does not wait
 	downFor      = 30 * time.Second // for one without any limit, if the service does not answer
 	releaseLimit = 2 * time.Second  // ReleaseWithin, unless it was set
-	undoLimit    = 3 * time.Second  // for Close, to give back what could not be given back
+	silenceLimit = 2 * time.Second  // Close goes on releasing until the store has been silent for so long.
+	tripsLimit   = 10 * time.Second // Three round trips extend a limit up to this.
 	stuck        = 3 * time.Second  // after which a call whose context ended counts as one that never returns
 	again        = 6 * time.Second  // after trouble a request may still be on its way
 	spare        = 12               // goroutines that a Guard and its store may keep
@@ -182,14 +183,24 @@ func (g *game) finishes(v *visit) time.Duration {
 	release := g.releases(v)
 	write := max(release, releaseLimit)
 	switch {
-	case v.Verb == OncePer: // It records the outcome first.
-		return max(write, 3*g.leases.trips.slowest()) + release + observing
+	case v.Verb == OncePer:
+		return g.savesOutcome(v, write) + release + observing
 	case v.Verb == Remember && v.result == nil && v.ended.IsZero():
 		return downFor
 	case v.Verb == Remember && v.result == nil:
 		return min(downFor, max(0, v.ended.Sub(v.left))+write)
 	}
 	return release
+}
+
+// savesOutcome returns how long OncePer may wait for the record of how v has ended.
+func (g *game) savesOutcome(v *visit, usual time.Duration) time.Duration {
+	leases := g.leases[v.Guard]
+	at, recorded := leases.recorded(v.owner)
+	if startWasSaved := recorded && at.Before(v.left); startWasSaved {
+		return leases.extended(usual)
+	}
+	return max(usual, downFor)
 }
 
 // releases is how long v may take to give a name back.

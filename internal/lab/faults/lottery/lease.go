@@ -8,14 +8,16 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-// leases is a layer that remembers what the store has confirmed of each owner's lease.
+// leases is a layer that remembers what the store has confirmed to one Guard.
 type leases struct {
 	trips answers // of acquisitions that the store has answered
 
-	mu sync.Mutex
-	of map[string]confirmed
+	mu     sync.Mutex
+	of     map[string]confirmed
+	starts map[string]time.Time // It has, by owner, when the store first confirmed the record of a run that has begun.
 }
 
 type confirmed struct {
@@ -24,14 +26,18 @@ type confirmed struct {
 	token fence.Token
 }
 
-func (l *leases) layer(next guard.Store) guard.Store { return &leased{next, l} }
+func newLeases() *leases {
+	return &leases{of: map[string]confirmed{}, starts: map[string]time.Time{}}
+}
+
+func (l *leases) layer(next guard.Store) guard.Store {
+	saver, _ := guard.As[guard.Saver](next)
+	return &leased{next, saver, l}
+}
 
 func (l *leases) note(sent time.Time, lease guard.Lease) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.of == nil {
-		l.of = map[string]confirmed{}
-	}
 	if known := l.of[lease.Owner]; !known.sent.After(sent) { // answers may overtake each other
 		l.of[lease.Owner] = confirmed{sent, lease.TTL, max(known.token, lease.Token)}
 	}
@@ -43,8 +49,30 @@ func (l *leases) get(owner string) confirmed {
 	return l.of[owner]
 }
 
+func (l *leases) noteStart(owner string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, known := l.starts[owner]; !known {
+		l.starts[owner] = time.Now()
+	}
+}
+
+// recorded returns when the store confirmed that the run of an owner has begun, and whether it did.
+func (l *leases) recorded(owner string) (at time.Time, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	at, ok = l.starts[owner]
+	return at, ok
+}
+
+// extended returns usual, or three of the Guard's round trips if that is longer, but 10 s at most.
+func (l *leases) extended(usual time.Duration) time.Duration {
+	return max(usual, min(3*l.trips.slowest(), tripsLimit))
+}
+
 type leased struct {
 	guard.Store
+	guard.Saver
 
 	by *leases
 }
@@ -68,4 +96,12 @@ func (l *leased) Renew(ctx context.Context, old guard.Lease) (guard.Lease, error
 		l.by.note(sent, lease)
 	}
 	return lease, err
+}
+
+func (l *leased) Save(ctx context.Context, lease guard.Lease, v guard.Saved) (guard.Version, error) {
+	version, err := l.Saver.Save(ctx, lease, v)
+	if record, _ := runs.Parse(v.Value); err == nil && record.Last().Begun() {
+		l.by.noteStart(lease.Owner)
+	}
+	return version, err
 }

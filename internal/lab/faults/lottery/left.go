@@ -79,7 +79,8 @@ func (g *game) closeWithin(locks *guard.Guard, limit time.Duration) error {
 func (g *game) closes(i int) (limit time.Duration, judged bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	late := releaseLimit + undoLimit
+	const lastPause = time.Second // It lies between two attempts at a release.
+	late := releaseLimit + g.leases[i].extended(silenceLimit) + lastPause
 	switch s := g.Guards[i]; {
 	case s.odd():
 		limit = late

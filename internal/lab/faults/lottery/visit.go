@@ -133,11 +133,10 @@ func (g *game) insideLocked(v *visit, name string) {
 func (g *game) tokenLocked(v *visit, name string, token fence.Token) {
 	last := g.last[name]
 	g.last[name] = v
-	if grant, _ := fence.Require(v.work); v.plain() {
-		v.owner = grant.Owner
-	}
+	grant, _ := fence.Require(v.work)
+	v.owner = grant.Owner
 	if last != nil {
-		if v.kept = v.owner != "" && v.owner == last.owner && !last.back.IsZero() && !v.asked.Before(last.back); v.kept {
+		if v.kept = v.plain() && last.plain() && v.owner == last.owner && !last.back.IsZero() && !v.asked.Before(last.back); v.kept {
 			g.keeps++
 			if !last.kept {
 				g.turnLocked(v)

@@ -1,0 +1,50 @@
+package lottery
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
+)
+
+// partitioned returns a game in which the store is unreachable. Guard 0 has seen a round trip of the given length.
+func partitioned(trip time.Duration) *game {
+	g := newGame(&Play{On: Memory, Guards: make([]Settings, 2)}, &memory{})
+	g.troubles = []*trouble{{fault: world.Partition, whom: everyone, from: g.began}}
+	g.leases = []*leases{newLeases(), newLeases()}
+	g.leases[0].trips.longest = trip
+	return g
+}
+
+func TestOnlyItsOwnSlowRoundTripsGiveCloseMoreTime(t *testing.T) {
+	for trip, want := range map[time.Duration]time.Duration{
+		time.Millisecond: 5 * time.Second,
+		2 * time.Second:  9 * time.Second,
+		time.Minute:      13 * time.Second,
+	} {
+		g := partitioned(trip)
+		limit, _ := g.closes(0)
+		assert.Equal(t, want, limit, "after a round trip of %v", trip)
+		limit, _ = g.closes(1)
+		assert.Equal(t, 5*time.Second, limit, "beside a Guard with a round trip of %v", trip)
+	}
+}
+
+func TestOnlyAnUnsavedStartGivesOncePerThirtySecondsForItsOutcome(t *testing.T) {
+	left := time.Now()
+	for name, tc := range map[string]struct {
+		starts map[string]time.Time
+		want   time.Duration
+	}{
+		"saved during the run":   {map[string]time.Time{"runner": left.Add(-time.Millisecond)}, 2 * time.Second},
+		"saved with the outcome": {map[string]time.Time{"runner": left.Add(time.Millisecond)}, 30 * time.Second},
+		"saved for another run":  {map[string]time.Time{"other": left.Add(-time.Millisecond)}, 30 * time.Second},
+	} {
+		g := partitioned(time.Millisecond)
+		g.leases[0].starts = tc.starts
+		run := &visit{Call: &Call{Verb: OncePer}, owner: "runner", left: left}
+		assert.Equal(t, tc.want+releaseLimit+observing, g.finishes(run), name)
+	}
+}
