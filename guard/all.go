@@ -20,7 +20,8 @@ const maxAll = undoMost
 // The names must come from one Guard and its classes; one that is there twice is acquired once.
 // Otherwise All works as [Do] inside [Do]: an option such as [Wait] holds for each name, and the
 // time of [MaxHold] begins while All waits for the others. If it ends before fn runs All returns
-// an [ErrLost].
+// an [ErrLost]. If a lock is lost in another way while All waits, All starts over, and takes the
+// time so far off each Wait.
 func All(ctx context.Context, names []Name, fn func(context.Context) error) error {
 	if fn == nil || len(names) == 0 {
 		return invalid("All: the function is nil, or there are no names")
@@ -29,8 +30,8 @@ func All(ctx context.Context, names []Name, fn func(context.Context) error) erro
 	if err != nil {
 		return err
 	}
-	for began := time.Now(); ; {
-		ran, err := runUnder(ctx, names, fn)
+	for began, round := time.Now(), names; ; {
+		ran, err := runUnder(ctx, round, fn)
 		if ran {
 			return err
 		}
@@ -42,13 +43,25 @@ func All(ctx context.Context, names []Name, fn func(context.Context) error) erro
 		}
 		// A lock was lost while All waited for the others. No work is lost, so it starts over unless
 		// the time is up.
-		if slices.ContainsFunc(names, func(n Name) bool { return n.waits() >= 0 && time.Since(began) >= n.waits() }) {
+		round = withTimeLeft(names, time.Since(began))
+		if slices.ContainsFunc(round, func(n Name) bool { return n.waits() == 0 }) {
 			if held, ok := errors.AsType[*HeldError](err); ok {
 				return held
 			}
 			return fmt.Errorf("%w: a lock was lost while All waited for the others: %s", ErrUnavailable, err.Error())
 		}
 	}
+}
+
+// withTimeLeft returns names with wait limits that are shorter by spent.
+func withTimeLeft(names []Name, spent time.Duration) []Name {
+	shortened := slices.Clone(names)
+	for i, n := range names {
+		if limit := n.waits(); limit > 0 {
+			shortened[i] = n.Wait(limit - spent)
+		}
+	}
+	return shortened
 }
 
 // inLockOrder checks and sorts names. Of two equal ones it keeps the more exclusive.

@@ -141,6 +141,19 @@ func TestAllBeginsAnewIfALockIsLostWhileItWaits(t *testing.T) {
 	})
 }
 
+// Starting over used to give each name its whole Wait again.
+func TestAllWaitsNoLongerThanWaitIfItStartsOver(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := memstore.New()
+		g := newGuard(t, store, guard.Wait(50*time.Second))
+		rival(t, store, "b", 5*time.Minute)
+		time.AfterFunc(25*time.Second, func() { unlock(t, store, "a") })
+		began := time.Now()
+		require.ErrorIs(t, guard.All(t.Context(), []guard.Name{g.Name("a"), g.Name("b")}, nothing), guard.ErrHeld)
+		assert.Equal(t, 50*time.Second, time.Since(began))
+	})
+}
+
 // The store is away when fn has ended: one lease runs out while the other is given back.
 func TestAllTellsNoLossAfterItsWork(t *testing.T) {
 	bubble(t, func(t *testing.T) {

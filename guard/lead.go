@@ -32,10 +32,10 @@ func Lead(ctx context.Context, n Name, fn func(context.Context) error) error {
 		return err
 	}
 	for {
-		stood, own := false, error(nil)
+		stood, endedBeforeCtx, own := false, false, error(nil)
 		err := do(ctx, n, -1, leading, func(term context.Context) error {
 			own = fn(term)
-			stood = Holds(term, n)
+			stood, endedBeforeCtx = Holds(term, n), ctx.Err() == nil
 			if ctx.Err() == nil && errors.Is(context.Cause(term), ErrClosed) && !errors.Is(own, ErrClosed) {
 				own = errors.Join(own, ErrClosed) // The leader has not resigned, whatever fn returns.
 			}
@@ -45,7 +45,9 @@ func Lead(ctx context.Context, n Name, fn func(context.Context) error) error {
 		switch {
 		case stood && !(failed && lost): // it has resigned; else the release found the lease gone
 			return err
-		case failed && permanent(own), ctx.Err() != nil, !lost && !curable(err): // another term would end the same way
+		case failed && permanent(own), !lost && !curable(err): // another term would end the same way
+			return err
+		case ctx.Err() != nil && !endedBeforeCtx: // Otherwise it was no leader any more, and the next turn returns the cause.
 			return err
 		}
 		pause(ctx, time.Second/4) // MaxWaiters and Backoff may have refused it at once

@@ -163,3 +163,36 @@ func TestADeposedLeaderStandsForElectionAgain(t *testing.T) {
 		}
 	})
 }
+
+// cancelOnEnd is an observer that cancels a context when a call has given its lease back.
+type cancelOnEnd struct{ cancel context.CancelFunc }
+
+func (cancelOnEnd) Begin(ctx context.Context, _ guard.Call) context.Context { return ctx }
+func (cancelOnEnd) Event(context.Context, guard.Event)                      {}
+func (o cancelOnEnd) End(context.Context, guard.Outcome)                    { o.cancel() }
+
+func TestLeadReturnsTheErrorOfATermOnlyIfItsContextEndedInThatTerm(t *testing.T) {
+	for name, tc := range map[string]struct {
+		inTerm bool
+		want   error
+	}{
+		"before fn has returned": {inTerm: true, want: errWork},
+		"after fn has returned":  {want: context.Canceled},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				g := newGuard(t, memstore.New(), guard.MaxHold(time.Second), guard.Observe(cancelOnEnd{cancel}))
+				err := guard.Lead(ctx, g.Name("leader"), func(term context.Context) error {
+					<-term.Done()
+					if tc.inTerm {
+						cancel()
+					}
+					return errWork
+				})
+				assert.ErrorIs(t, err, tc.want)
+			})
+		})
+	}
+}
