@@ -107,7 +107,7 @@ func (g *game) refusedLocked(v *visit) {
 // waitedLocked checks for how long v waited.
 func (g *game) waitedLocked(v *visit, waited time.Duration) {
 	limit, limited := g.patience(v)
-	slack := g.slack(v.asked)
+	slack := g.slack(v.asked) + observing // An observer may be busy at the limit, and then hears of the last holder.
 	if v.Verb == All || v.Verb == OncePer { // it may have to give back what it got first
 		slack += g.releases(v) + 3*observing
 	}
