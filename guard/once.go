@@ -30,7 +30,8 @@ import (
 //
 // A changed period applies at once, to the last run that is still recorded. But a shorter one does not
 // end the lease of a run without an outcome, which may be cut off and still working: calls return
-// [ErrHeld] until its cool-down is over or somebody takes its lock away.
+// [ErrHeld] until its cool-down is over or somebody takes its lock away. While replicas use different
+// periods, the shortest applies: once a call with it has found the job due, any replica may be the one that runs it.
 //
 // The cool-down is nine tenths of a period from the last start, since schedules and clocks are not
 // exact. So somebody who calls it all the time has more than one run per period: use [Remember],
@@ -78,9 +79,12 @@ type once struct {
 	watched sighting
 }
 
+// longestOutage keeps the sums of limits from overflowing.
+const longestOutage = 100 * 366 * 24 * time.Hour
+
 func (o *once) do(ctx context.Context, fn func(context.Context) error) (bool, error) {
 	p := &plan{
-		outage: max(downFor, o.name.waits()), repeat: 1500 * time.Millisecond, ownLease: true,
+		outage: max(downFor, min(o.name.waits(), longestOutage)), repeat: 1500 * time.Millisecond, ownLease: true,
 		settles: func(s State) bool { return s.Rests },
 	}
 	// The tag tells others that this lease is no run until the record says so.

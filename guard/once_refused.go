@@ -19,6 +19,8 @@ type sighting struct {
 	left  time.Duration // of the lease, at the previous look
 	alive time.Time     // of its run, at the previous look
 	over  time.Time     // when its run was first seen to have ended
+
+	heartbeats int // So many have arrived since the first look.
 }
 
 // refused reports whether the holder of the name proves that the job needs no run. If not, the
@@ -59,14 +61,26 @@ func (o *once) judgeRecorded(held State, run runs.Run, h history) (skip, outdate
 		return false, false
 	case o.covers(run, h):
 		return true, false
-	case run.State == runs.Running: // Only a new heartbeat proves that the holder lives.
-		before := o.watched.alive
-		o.watched.alive = run.Alive
-		return !before.IsZero() && !run.Alive.Equal(before), false
+	case run.State == runs.Running:
+		return o.goesOn(run, h), false
 	}
 	// The run is over. Its holder gets a moment to release the name itself.
 	o.watched.over = cmp.Or(o.watched.over, time.Now())
 	return false, held.Rests && run.CoolDown > o.coolDown || time.Since(o.watched.over) >= releaseIn
+}
+
+// goesOn reports whether a new heartbeat proves that run has outlasted the beginning of the call. One that was sent
+// earlier proves nothing, since the network may have held it back. If the holder's idea of the store's clock is behind,
+// every heartbeat seems that old, so the second one counts in any case.
+func (o *once) goesOn(run runs.Run, h history) bool {
+	before := o.watched.alive
+	o.watched.alive = run.Alive
+	if before.IsZero() || run.Alive.Equal(before) {
+		return false
+	}
+	o.watched.heartbeats++
+	precedesCall := !run.Reported.IsZero() && run.Reported.Before(h.storeTime(o.called))
+	return !precedesCall || o.watched.heartbeats > 1
 }
 
 // covers reports whether the caller came within its own cool-down after run, or saw it running and

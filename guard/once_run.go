@@ -81,15 +81,19 @@ func (r *runner) resumeCoolDown(ctx context.Context) (skip bool, err error) {
 	if left <= 0 {
 		return true, nil
 	}
-	// The store has to have the cool-down before the record does, or it would look broken.
+	// The record names this lease first, or others would take its cool-down for a run without a record.
+	r.run, r.earlier.Runs = last, r.earlier.Runs[1:]
+	r.run.Token = r.call.token()
+	if err := r.firstRecord(ctx); err != nil || !r.earlier.supported {
+		return false, err
+	}
+	// The store has to have the longer cool-down before the record does, or it would look broken.
 	r.call.setCoolDown(&coolDown{from: renew.Now(), length: left})
 	if err := r.call.guard.insist(ctx, r.call.name, r.call.term.Renew); err != nil {
 		return false, err
 	}
-	r.run, r.earlier.Runs = last, r.earlier.Runs[1:]
-	r.run.Token, r.run.CoolDown = r.call.token(), r.coolDown
-	err = r.firstRecord(ctx)
-	return r.earlier.supported, err
+	r.run.CoolDown = r.coolDown
+	return true, r.record(ctx)
 }
 
 // errNoRecord makes OncePer ask again for a lease that promises no record, as before a migration.
@@ -191,9 +195,10 @@ func (r *runner) record(ctx context.Context) error {
 	if !r.earlier.supported {
 		return nil
 	}
-	r.run.Alive = time.Time{}
+	r.run.Reported, r.run.Alive = time.Time{}, time.Time{}
 	if r.run.Ended.IsZero() && r.run.State != runs.Dead {
-		r.run.Alive = r.earlier.storeTime(time.Now()).Add(r.call.guard.policy.ttl)
+		r.run.Reported = r.earlier.storeTime(time.Now())
+		r.run.Alive = r.run.Reported.Add(r.call.guard.policy.ttl)
 	}
 	text, err := r.earlier.With(r.run)
 	if err != nil {
