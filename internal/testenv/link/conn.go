@@ -111,6 +111,9 @@ func (c *Conn) push(d Direction, p packet) {
 	if c.lost.Load() || d == ToClient && c.mute.Load() {
 		return
 	}
+	if len(p.bytes) > 0 && p.until == nil {
+		p.until = c.stall(d)
+	}
 	p.at = time.Now()
 	c.out[d].push(p)
 }

@@ -50,6 +50,7 @@ type Link struct {
 	changed  chan struct{} // closed and replaced with every change of mode
 	listener net.Listener  // nil while refusing
 	conns    map[*Conn]struct{}
+	stalls   []*Stalled
 	accepted int
 	closed   bool
 }
