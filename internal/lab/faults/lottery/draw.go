@@ -94,6 +94,11 @@ func New(on Ground, seed uint64) *Play {
 	for range draw.Pick(r, 0, 1, 2, 3, 4, 5) {
 		p.Events = append(p.Events, event(r, p.faults(), s))
 	}
+	if slices.Contains(use, OncePer) && draw.Chance(r, 2) {
+		for i := range p.Guards {
+			p.Guards[i].Period = draw.Pick(r, 0, 2*p.Period, draw.Spread(r, guard.MinTTL, 5*s.begins))
+		}
+	}
 	return p
 }
 
@@ -155,6 +160,8 @@ func (p *Play) faults() []world.Fault {
 	server := []world.Fault{
 		world.Partition, world.Partition, world.Requests, world.Replies, world.Latency, world.Refuse, world.Reset, world.Freeze, world.Freeze,
 	}
+	single := []world.Fault{LateConnection, LateConnection, DroppedConnection}
+	links, server = append(links, single...), append(server, single...)
 	switch {
 	case p.On == Memory:
 		return append(links, LayerPanics, Dies)

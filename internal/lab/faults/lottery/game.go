@@ -11,8 +11,8 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 )
 
 // ground is where a play takes place.
@@ -22,6 +22,8 @@ type ground interface {
 	// happen lets a fault happen to a Guard, to some or to all, and returns what it
 	// did once it is over or ctx ends.
 	happen(ctx context.Context, r *rand.Rand, f world.Fault, to int) (did string, err error)
+	// stallNext stalls the connection of a Guard on which something travels next.
+	stallNext(to int, d link.Direction) stalled
 	// heal ends what still goes wrong.
 	heal()
 	// paused is for how long the machine stood still since a moment.
@@ -40,6 +42,8 @@ type game struct {
 	leases []*leases // of each Guard
 	lives  []process
 
+	inspector guard.Inspector // It is the judge's own client.
+
 	mu       sync.Mutex
 	log      []string
 	visits   []*visit
@@ -54,6 +58,8 @@ type game struct {
 	heir     int           // the last Guard that did
 	turn     chan struct{} // closed at the next one
 	found    []Finding
+
+	sightings map[string]sighting // It has the latest one of each owner.
 }
 
 // Finding is something that must not be.
@@ -77,6 +83,8 @@ type process struct {
 	life context.Context
 	end  context.CancelCauseFunc
 	died time.Time // zero if it did not
+
+	closed bool // Close has returned nil, which means that nothing is left.
 }
 
 var (
@@ -94,7 +102,10 @@ func (slow) Event(context.Context, guard.Event)                      { time.Slee
 func (slow) End(context.Context, guard.Outcome)                      {}
 
 func newGame(p *Play, on ground) *game {
-	return &game{Play: p, ground: on, began: time.Now(), last: map[string]*visit{}, tokens: map[string]fence.Token{}, turn: make(chan struct{})}
+	return &game{
+		Play: p, ground: on, began: time.Now(), turn: make(chan struct{}),
+		last: map[string]*visit{}, tokens: map[string]fence.Token{}, sightings: map[string]sighting{},
+	}
 }
 
 // play returns once all is over.
@@ -115,6 +126,11 @@ func (g *game) play() error {
 		}
 		g.guards, g.uses = append(g.guards, locks), append(g.uses, uses)
 	}
+	store, _, err := g.ground.open(judgeClient, Settings{})
+	if err != nil {
+		return err
+	}
+	g.inspector, _ = guard.As[guard.Inspector](store)
 	g.idle = background()
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
@@ -142,6 +158,8 @@ func (g *game) play() error {
 	cancel(errOver)
 	events.Wait()
 	g.ground.heal()
+	g.look()
+	g.judgeOrphans()
 	g.judgeNames()
 	return nil
 }
@@ -208,55 +226,6 @@ func (s Settings) options() []guard.Option {
 		list = append(list, guard.MaxWaiters(s.MaxWaiters))
 	}
 	return list
-}
-
-// event waits for its moment and lets the fault happen.
-func (g *game) event(ctx context.Context, e Event) {
-	r := rand.New(rand.NewPCG(e.Draw, 0))
-	to := r.IntN(len(g.Guards))
-	for e.After > 0 {
-		g.mu.Lock()
-		turns, turn := g.turns, g.turn
-		to = g.heir
-		g.mu.Unlock()
-		if turns >= e.After {
-			break
-		}
-		select {
-		case <-turn:
-		case <-ctx.Done():
-			return
-		}
-	}
-	if !sleep(ctx, e.At) {
-		return
-	}
-	t := &trouble{fault: e.Fault, whom: everyone, from: time.Now()}
-	if g.On == Memory {
-		if e.Fault != Dies && draw.Chance(r, 3) {
-			to = everyone
-		}
-		t.whom = to
-	}
-	g.mu.Lock()
-	g.troubles = append(g.troubles, t)
-	g.sayLocked("%s", e.Fault)
-	if e.Fault == Dies && g.lives[to].died.IsZero() {
-		g.lives[to].died = t.from
-		g.lives[to].end(errDead)
-	}
-	g.mu.Unlock()
-	did, err := g.ground.happen(ctx, r, e.Fault, to)
-	g.judgeLeft()
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if !g.Service.Grace || e.Fault != world.RestartLoses && e.Fault != world.RestartKeeps { // that lasts for longer than a play
-		t.to = time.Now()
-	}
-	if err != nil {
-		did = err.Error()
-	}
-	g.sayLocked("over: %s: %s", e.Fault, did)
 }
 
 // slack is how much longer than it should a thing may take that began at a moment.

@@ -1,6 +1,7 @@
 package lottery
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -9,7 +10,23 @@ import (
 )
 
 // rests is for how long a job has run, at least: the rest is for clocks that differ.
-func (g *game) rests() time.Duration { return g.Period/10*9 - scales[g.On].slack }
+func (g *game) rests(v *visit) time.Duration { return g.period(v.Call)/10*9 - scales[g.On].slack }
+
+// tooSoonLocked reports whether v has begun within its cool-down after run. Its own period counts only from a recorded
+// run, and only until a call with a shorter period has found the job due.
+func (g *game) tooSoonLocked(run, v *visit) bool {
+	gap := v.entered.Sub(run.asked)
+	if gap >= g.rests(v) {
+		return false
+	}
+	if _, recorded := g.leases[run.Guard].recorded(run.owner); !recorded && gap >= g.rests(run) {
+		return false
+	}
+	return !slices.ContainsFunc(g.visits, func(other *visit) bool {
+		isRival := other != run && other.Verb == OncePer && other.Name == v.Name
+		return isRival && cmp.Or(other.back, v.entered).Sub(run.asked) >= g.rests(other)
+	})
+}
 
 // keptLocked checks that there is a reason for v to run, which has just begun: nobody has
 // run its job in this period, and no value is kept.
@@ -19,8 +36,8 @@ func (g *game) keptLocked(v *visit) {
 			continue
 		}
 		switch {
-		case v.Verb == OncePer && v.entered.Sub(o.asked) < g.rests(): // it is used up before the run begins
-			g.wrongLocked("a job runs twice in its period", "%v, and %v after %v of %v", o, v, v.entered.Sub(o.asked), g.Period)
+		case v.Verb == OncePer && g.tooSoonLocked(o, v): // it is used up before the run begins
+			g.wrongLocked("a job runs twice in its period", "%v, and %v after %v of %v", o, v, v.entered.Sub(o.asked), g.period(v.Call))
 		case v.Verb == Remember && v.entered.Sub(o.left) < g.Period-scales[g.On].slack && o.stored():
 			g.wrongLocked("a value is not kept", "%v, and %v after %v of %v", o, v, v.entered.Sub(o.left), g.Period)
 		}
@@ -59,14 +76,14 @@ func (g *game) coversLocked(run, v *visit) bool {
 	asked := v.asked.Add(-slack)
 	running := (run.left.IsZero() || run.left.After(asked)) && (died.IsZero() || died.After(asked))
 	// The store's clock measures the cool-down, so setting it back makes that longer.
-	return running || asked.Sub(run.entered) < g.Period/10*9+lateCoolDown[g.On] || g.setBackLocked()
+	return running || asked.Sub(run.entered) < g.period(v.Call)/10*9+lateCoolDown[g.On] || g.setBackLocked()
 }
 
 // reservedLocked checks that v, whose work was cancelled by a loss, was not a job within its
 // cool-down. The store has confirmed the name for that long, whatever happens to the network.
 func (g *game) reservedLocked(v *visit) {
-	if v.Verb == OncePer && v.left.Before(guard.Until(v.asked, g.rests())) && !g.endedLocked(v.asked) {
-		g.wrongLocked("a job is cancelled within its cool-down", "%v: after %v of %v: %v", v, v.left.Sub(v.asked), g.Period, v.lost)
+	if v.Verb == OncePer && v.left.Before(guard.Until(v.asked, g.rests(v))) && !g.endedLocked(v.asked) {
+		g.wrongLocked("a job is cancelled within its cool-down", "%v: after %v of %v: %v", v, v.left.Sub(v.asked), g.period(v.Call), v.lost)
 	}
 }
 

@@ -34,7 +34,7 @@ func TestOnlyARunJustifiesASkip(t *testing.T) {
 		"a call that never began":         {},
 		"a run of another job":            {entered: 150, job: 1},
 	} {
-		g := newGame(&Play{On: Memory, Period: 100 * time.Second}, &memory{})
+		g := newGame(&Play{On: Memory, Guards: make([]Settings, 2), Period: 100 * time.Second}, &memory{})
 		g.lives = []process{{}, {died: at(tc.died)}}
 		g.troubles = []*trouble{{fault: world.Partition, whom: everyone, from: began}}
 		skip := &visit{Call: &Call{Verb: OncePer}, asked: at(200), back: at(202)}

@@ -26,7 +26,12 @@ type wired struct {
 
 func (l *wired) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
 	sent := time.Now()
-	got, err := send(ctx, l.wire, func(ctx context.Context) (guard.Lease, error) { return l.Store.Acquire(ctx, r) })
+	got, err := sendOrRepeat(ctx, l.wire, l.wire.repeats, func(ctx context.Context) (guard.Lease, error) {
+		if l.wire.isRetired(r.Owner) {
+			return guard.Lease{}, &guard.LostError{Name: r.Name, Reason: guard.LostGone}
+		}
+		return l.Store.Acquire(ctx, r)
+	})
 	return from(sent, got), err
 }
 
@@ -37,8 +42,25 @@ func (l *wired) Renew(ctx context.Context, old guard.Lease) (guard.Lease, error)
 }
 
 func (l *wired) Release(ctx context.Context, lease guard.Lease) error {
-	_, err := send(ctx, l.wire, func(ctx context.Context) (struct{}, error) { return struct{}{}, l.Store.Release(ctx, lease) })
+	_, err := send(ctx, l.wire, func(ctx context.Context) (struct{}, error) {
+		l.wire.retire(lease.Owner)
+		return struct{}{}, l.Store.Release(ctx, lease)
+	})
 	return err
+}
+
+// retire refuses the acquisitions of an owner that arrive after its release. A store across a network does that
+// itself, but memstore expects none.
+func (w *wire) retire(owner string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.retired[owner] = true
+}
+
+func (w *wire) isRetired(owner string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.retired[owner]
 }
 
 func (l *wired) Save(ctx context.Context, lease guard.Lease, v guard.Saved) (guard.Version, error) {

@@ -51,7 +51,11 @@ func (g *game) close() {
 	for i, locks := range g.guards {
 		all.Go(func() {
 			limit, judged := g.closes(i)
-			if err := g.closeWithin(locks, limit); err != nil && judged && !errors.Is(err, guard.ErrUnavailable) { // else it tells what may be left
+			err := g.closeWithin(locks, limit)
+			g.mu.Lock()
+			g.lives[i].closed = err == nil
+			g.mu.Unlock()
+			if err != nil && judged && !errors.Is(err, guard.ErrUnavailable) { // else it tells what may be left
 				g.wrong("Close takes longer than it may", "guard %d, more than %v: %v", i, limit, err)
 			}
 		})

@@ -49,10 +49,17 @@ type wire struct {
 	fault world.Fault
 	until time.Time
 	by    time.Duration // of a latency
+
+	stalls  []*stalledRequest // They wait for the next requests.
+	repeats bool              // It sends a copy of a stalled acquisition, as the Redis store does.
+	retired map[string]bool   // The releases of these owners have arrived.
 }
 
-func (m *memory) open(int, Settings) (guard.Store, func(context.Context), error) {
-	w := &wire{}
+func (m *memory) open(i int, _ Settings) (guard.Store, func(context.Context), error) {
+	if i == judgeClient {
+		return m.store, nil, nil
+	}
+	w := &wire{repeats: i%2 == 0, retired: map[string]bool{}}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.wires = append(m.wires, w)
@@ -128,33 +135,62 @@ func (w *wire) delays() (there, back time.Duration, err error) {
 	return 0, 0, nil
 }
 
+// answer is what the store has returned.
+type answer[T any] struct {
+	v   T
+	err error
+}
+
+// copyAfter is how long a wire that repeats requests waits before it does.
+const copyAfter = 25 * time.Millisecond
+
 // send takes a request to the store and its answer back. A request that nobody
 // waits for any more may still arrive.
-func send[T any](ctx context.Context, w *wire, do func(context.Context) (T, error)) (none T, err error) {
+func send[T any](ctx context.Context, w *wire, do func(context.Context) (T, error)) (T, error) {
+	return sendOrRepeat(ctx, w, false, do)
+}
+
+// sendOrRepeat is send, but with repeat it gives up a stalled connection and sends a copy on another.
+func sendOrRepeat[T any](ctx context.Context, w *wire, repeat bool, do func(context.Context) (T, error)) (none T, err error) {
 	there, back, err := w.delays()
 	if err != nil {
 		return none, err
 	}
-	if there == 0 && back == 0 {
+	answered := make(chan answer[T], 1)
+	if there > 0 || back > 0 {
+		go delay(context.WithoutCancel(ctx), there, back, do, answered)
+		return await(ctx, answered)
+	}
+	stall := w.catch()
+	if stall == nil {
 		return do(ctx)
 	}
-	type answer struct {
-		v   T
-		err error
+	go func() { answered <- carry(context.WithoutCancel(ctx), stall, do) }()
+	if !repeat || !sleep(ctx, copyAfter) {
+		return await(ctx, answered)
 	}
-	answered := make(chan answer, 1)
-	go func() {
-		if there > lateLimit {
-			return
-		}
-		time.Sleep(there)
-		v, err := do(context.WithoutCancel(ctx))
-		if back > lateLimit {
-			return
-		}
-		time.Sleep(back)
-		answered <- answer{v, err}
-	}()
+	v, err := sendOrRepeat(ctx, w, repeat, do)
+	if err != nil {
+		err = repeatedError{err}
+	}
+	return v, err
+}
+
+// delay takes a request to the store and its answer back, unless the network gives up first.
+func delay[T any](ctx context.Context, there, back time.Duration, do func(context.Context) (T, error), answered chan<- answer[T]) {
+	if there > lateLimit {
+		return
+	}
+	time.Sleep(there)
+	v, err := do(ctx)
+	if back > lateLimit {
+		return
+	}
+	time.Sleep(back)
+	answered <- answer[T]{v, err}
+}
+
+func await[T any](ctx context.Context, answered <-chan answer[T]) (none T, err error) {
 	limit := time.NewTimer(answerLimit)
 	defer limit.Stop()
 	select {

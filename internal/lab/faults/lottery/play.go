@@ -4,6 +4,7 @@
 package lottery
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -50,6 +51,9 @@ type Play struct {
 	Period  time.Duration // of all jobs, and for how long all values are kept
 }
 
+// period returns the period with which c calls OncePer.
+func (p *Play) period(c *Call) time.Duration { return cmp.Or(p.Guards[c.Guard].Period, p.Period) }
+
 // Service is how Redis runs.
 type Service struct {
 	Cluster bool
@@ -60,6 +64,8 @@ type Service struct {
 // Settings are what one process chooses. Zero is the default.
 type Settings struct {
 	TTL, MaxHold, Wait, ReleaseWithin, Keep time.Duration
+
+	Period time.Duration // Its calls of OncePer have this period in place of the play's, as during a deploy.
 
 	Behind     bool // ReleaseWithin(0)
 	NoWait     bool
@@ -162,6 +168,7 @@ func (s Settings) String() string {
 		ttl = "short " + ttl
 	}
 	return join(ttl, choice("MaxHold", s.MaxHold), choice("Wait", s.Wait), choice("ReleaseWithin", s.ReleaseWithin),
+		choice("its own period of", s.Period),
 		given(s.Behind, "ReleaseWithin(0)"), choice("Keep", s.Keep), given(s.NoWait, "NoWait"), given(s.MaxWaiters > 0, fmt.Sprintf("MaxWaiters %d", s.MaxWaiters)), s.Client.String(), s.Session.String())
 }
 

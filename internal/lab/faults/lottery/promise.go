@@ -39,6 +39,9 @@ const (
 	DeadWaiters world.Fault = "2000 waiters die"
 	Dies        world.Fault = "a process dies"
 
+	LateConnection    world.Fault = "one connection is delayed"
+	DroppedConnection world.Fault = "one connection is silent, and then reset"
+
 	Crash       world.Fault = "a process of the server is killed, and it restarts"
 	Terminated  world.Fault = "pg_terminate_backend"
 	Killed      world.Fault = "KILL CONNECTION"

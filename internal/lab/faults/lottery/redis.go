@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/tb"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -35,7 +36,10 @@ type servers struct {
 const maxTTL = 2 * time.Second
 
 func (s *servers) open(i int, o Settings) (guard.Store, func(context.Context), error) {
-	how := s.world.Store(i % 2)
+	how := s.world.Direct()
+	if i != judgeClient {
+		how = s.world.Store(i % 2)
+	}
 	how.Client, how.MaxTTL = o.Client, maxTTL
 	clients := how.Clients()
 	s.tb.Cleanup(func() { go clients[0].Close() }) // if a hook panicked go-redis may have left a lock behind
@@ -63,6 +67,14 @@ func use(ctx context.Context, rdb redis.UniversalClient) {
 }
 
 func (s *servers) paused(since time.Time) time.Duration { return redistest.Paused(since) }
+
+func (s *servers) stallNext(to int, d link.Direction) stalled {
+	var links []*link.Link
+	for server := range s.world.Servers {
+		links = append(links, s.world.Link(to%2, server).Link)
+	}
+	return link.StallNext(d, links...)
+}
 
 func (s *servers) heal() {
 	if err := s.world.Heal(); err != nil {

@@ -87,6 +87,10 @@ func (m *remote) paused(since time.Time) time.Duration {
 	return redistest.Paused(since) + 2*m.answers.slowest()
 }
 
+func (m *remote) stallNext(to int, d link.Direction) stalled {
+	return link.StallNext(d, m.links[to]...)
+}
+
 func (m *remote) heal() {
 	for _, l := range slices.Concat(m.links...) {
 		l.Pass()

@@ -65,7 +65,7 @@ func (g *game) call(v *visit) (err error) {
 		ran, err = guard.Try(v.ctx, name, work)
 	case OncePer:
 		name = g.name(v, "job", names[v.Name])
-		ran, err = guard.OncePer(v.ctx, name, g.Period, work)
+		ran, err = guard.OncePer(v.ctx, name, g.period(v.Call), work)
 	case Remember:
 		name = g.name(v, "value", names[v.Name])
 		v.value, err = guard.Remember(v.ctx, name, g.Period, func(ctx context.Context) (int, error) { return v.number, work(ctx) })

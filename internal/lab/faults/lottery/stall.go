@@ -1,0 +1,51 @@
+package lottery
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
+	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
+)
+
+// stalled is a connection that delivers nothing while the others work, as a [link.Stalled].
+type stalled interface {
+	Caught() <-chan struct{}
+	Pass()
+	Reset()
+}
+
+// shortestStall is longer than the 25 ms after which a Redis store sends a copy of a request.
+const shortestStall = 30 * time.Millisecond
+
+// stallConnections stalls some connections of a Guard, one after the other. Each is a trouble of its own, so the
+// time between them excuses nothing.
+func (g *game) stallConnections(ctx context.Context, r *rand.Rand, f world.Fault, to int) {
+	for range draw.Pick(r, 1, 5, 20) {
+		direction := draw.Pick(r, link.ToServer, link.ToServer, link.ToClient)
+		g.stallOne(ctx, g.ground.stallNext(to, direction), f, to, draw.Spread(r, shortestStall, scales[g.On].begins/2))
+		if ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+func (g *game) stallOne(ctx context.Context, s stalled, f world.Fault, to int, lasts time.Duration) {
+	defer s.Pass()
+	select {
+	case <-s.Caught():
+	case <-ctx.Done():
+		return
+	}
+	t := g.begin(f, to)
+	sleep(ctx, lasts)
+	if f == DroppedConnection {
+		s.Reset()
+	} else {
+		s.Pass()
+	}
+	g.end(t, fmt.Sprintf("guard %d for %v", to, lasts.Round(time.Millisecond)))
+}
