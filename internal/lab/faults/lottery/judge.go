@@ -19,6 +19,7 @@ const (
 	downFor      = 30 * time.Second // for one without any limit, if the service does not answer
 	releaseLimit = 2 * time.Second  // ReleaseWithin, unless it was set
 	silenceLimit = 2 * time.Second  // Close goes on releasing until the store has been silent for so long.
+	releasePause = time.Second      // It lies between two attempts at a release in the background, at most.
 	tripsLimit   = 10 * time.Second // Three round trips extend a limit up to this.
 	stuck        = 3 * time.Second  // after which a call whose context ended counts as one that never returns
 	again        = 6 * time.Second  // after trouble a request may still be on its way

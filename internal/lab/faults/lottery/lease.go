@@ -1,7 +1,6 @@
 package lottery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/internal/lab/faults/client"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
@@ -22,19 +20,7 @@ type leases struct {
 	starts map[string]time.Time // It has, by owner, when the store first confirmed the record of a run that has begun.
 
 	contacts map[string]*contact // by owner
-}
-
-// contact is what a Guard has sent about the lease of one owner.
-type contact struct {
-	first, ended time.Time // The first request began, and the last one ended.
-	open         int       // So many have not ended.
-	verb         string    // of the last one
-	err          error
-}
-
-// releaseFailed reports whether the last request was a release that the store has not confirmed.
-func (c contact) releaseFailed() bool {
-	return c.verb == "Release" && c.err != nil && !errors.Is(c.err, guard.ErrLost)
+	heldUp   time.Time           // A slow or failed release may have held up the others until then.
 }
 
 type confirmed struct {
@@ -80,33 +66,6 @@ func (l *leases) recorded(owner string) (at time.Time, ok bool) {
 	defer l.mu.Unlock()
 	at, ok = l.starts[owner]
 	return at, ok
-}
-
-// contact runs a request about the lease of an owner, and records it.
-func (l *leases) contact(owner, verb string, request func() error) (err error) {
-	l.mu.Lock()
-	c := cmp.Or(l.contacts[owner], &contact{first: time.Now()})
-	l.contacts[owner] = c
-	c.open++
-	l.mu.Unlock()
-
-	err = client.ErrHook // It stays if the request panics.
-	defer func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		c.open--
-		c.ended, c.verb, c.err = time.Now(), verb, err
-	}()
-	return request()
-}
-
-func (l *leases) lastContact(owner string) (c contact, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if known := l.contacts[owner]; known != nil {
-		return *known, true
-	}
-	return contact{}, false
 }
 
 // extended returns usual, or three of the Guard's round trips if that is longer, but 10 s at most.

@@ -83,8 +83,7 @@ func (g *game) closeWithin(locks *guard.Guard, limit time.Duration) error {
 func (g *game) closes(i int) (limit time.Duration, judged bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	const lastPause = time.Second // It lies between two attempts at a release.
-	late := releaseLimit + g.leases[i].extended(silenceLimit) + lastPause
+	late := releaseLimit + g.leases[i].extended(silenceLimit) + releasePause
 	switch s := g.Guards[i]; {
 	case s.odd():
 		limit = late

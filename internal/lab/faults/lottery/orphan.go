@@ -1,12 +1,15 @@
 package lottery
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/lab/faults/client"
 )
 
 // This file finds leases that nobody works under. The judge reads the store through a client of its own. A Guard
@@ -20,6 +23,60 @@ const judgeClient = -1
 
 // lateArrival is how long after the end of a fault the judge looks, so that what was held back has arrived.
 const lateArrival = 20 * time.Millisecond
+
+// contact is what a Guard has sent about the lease of one owner.
+type contact struct {
+	first, ended time.Time // The first request began, and the last one ended.
+	open         int       // So many have not ended.
+	verb         string    // of the last one
+	err          error
+}
+
+// releaseFailed reports whether the last request was a release that the store has not confirmed.
+func (c contact) releaseFailed() bool {
+	return c.verb == "Release" && c.err != nil && !errors.Is(c.err, guard.ErrLost)
+}
+
+// contact runs a request about the lease of an owner, and records it.
+func (l *leases) contact(owner, verb string, request func() error) (err error) {
+	sent := time.Now()
+	l.mu.Lock()
+	c := cmp.Or(l.contacts[owner], &contact{first: sent})
+	l.contacts[owner] = c
+	c.open++
+	l.mu.Unlock()
+
+	err = client.ErrHook // It stays if the request panics.
+	defer func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		c.open--
+		c.ended, c.verb, c.err = time.Now(), verb, err
+		isSlowRelease := verb == "Release" && time.Since(sent) > lateArrival
+		if isSlowRelease || c.releaseFailed() {
+			l.heldUp = c.ended.Add(releasePause)
+		}
+	}()
+	return request()
+}
+
+// forgot reports whether the Guard has done nothing about the lease of an owner since a time at which the store had it.
+// It also returns the last request.
+func (l *leases) forgot(owner string, since time.Time) (last contact, forgot bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c := l.contacts[owner]
+	if c == nil {
+		return contact{}, false // It is the owner of another Guard.
+	}
+	if c.open > 0 || !c.ended.Before(since) {
+		return *c, false
+	}
+	// A Guard gives up a release once the lease has ended by itself, also if it has waited behind another release.
+	_, wasGranted := l.of[owner]
+	waitedItOut := wasGranted && l.heldUp.After(since)
+	return *c, !c.releaseFailed() && !waitedItOut
+}
 
 // sighting is a lease that the store had at some moment after from.
 type sighting struct {
@@ -43,27 +100,19 @@ func (g *game) look() {
 	})
 }
 
-// judgeOrphans checks the leases of each Guard whose Close has come to an end.
+// judgeOrphans checks the leases of each Guard whose Close has returned nil. A store that has lost its data may
+// have forgotten that it has to refuse a late request.
 func (g *game) judgeOrphans() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, owner := range slices.Sorted(maps.Keys(g.sightings)) {
 		seen := g.sightings[owner]
 		for i, leases := range g.leases {
-			last, isOwn := leases.lastContact(owner)
-			if isOwn && g.forgotLocked(i, last, seen) {
+			last, forgot := leases.forgot(owner, seen.from)
+			if forgot && g.lives[i].closed && !g.endedLocked(last.first) {
 				g.wrongLocked(orphaned, "guard %d had %s at %.3f s, and its last request about that lease was %s at %.3f s: %v",
 					i, seen.name, seen.from.Sub(g.began).Seconds(), last.verb, last.ended.Sub(g.began).Seconds(), last.err)
 			}
 		}
 	}
-}
-
-// forgotLocked reports whether a Guard has left a lease behind without saying so.
-func (g *game) forgotLocked(i int, last contact, seen sighting) bool {
-	if last.open > 0 || !last.ended.Before(seen.from) || last.releaseFailed() {
-		return false
-	}
-	// An error of Close says that it has not finished, or that names may stay taken.
-	return g.lives[i].closed && !g.endedLocked(last.first)
 }
