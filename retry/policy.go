@@ -17,10 +17,11 @@ package retry
 
 import (
 	"math"
-	"math/rand/v2"
 	"time"
 
 	"github.com/cenkalti/backoff/v4"
+
+	"github.com/holdfast-go/holdfast/internal/jitter"
 )
 
 // Backoff is one run of a [Policy]. It is what backoff/v4 calls a BackOff, and
@@ -162,7 +163,7 @@ func (b *decorrelated) Reset() { b.last = b.base }
 
 // between returns a random duration from low to high, both included.
 func between(low, high time.Duration) time.Duration {
-	return low + rand.N(high-low+1)
+	return low + jitter.Below(high-low+1)
 }
 
 // Default is the [Policy] of a lock that has not been given another:

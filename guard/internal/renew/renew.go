@@ -7,9 +7,10 @@ package renew
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/jitter"
 )
 
 const (
@@ -172,7 +173,7 @@ func (l *Lease) nextRenewal() time.Time {
 	if l.term.length() < l.ttl*9/10 {
 		return time.Now().Add(min(2*together, third))
 	}
-	return l.term.Asked.Add(third*94/100 + rand.N(third*14/100+1))
+	return l.term.Asked.Add(third*94/100 + jitter.Below(third*14/100+1))
 }
 
 var errExited = errors.New("guard: the renewal called runtime.Goexit")
@@ -228,5 +229,5 @@ func (l *Lease) answered(q *request, t Term, over bool, err error) {
 // pause doubles from 50 ms to a tenth of the TTL, with jitter.
 func pause(ttl time.Duration, failures int) time.Duration {
 	d := min(50*time.Millisecond<<min(failures-1, 10), max(ttl/10, time.Millisecond))
-	return d*3/4 + rand.N(d/4+1)
+	return d*3/4 + jitter.Below(d/4+1)
 }

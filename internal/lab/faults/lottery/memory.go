@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/jitter"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/client"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
@@ -18,9 +19,12 @@ import (
 
 // playMemory plays p in a bubble, where time passes only while all wait.
 func playMemory(t *testing.T, p *Play) (g *game) {
-	now := time.Now()
+	defer jitter.Seed(p.Seed)()
+	// A bubble begins long before this program, whose times would then be negative. At a full hour, times that are
+	// rounded to milliseconds are the same in each run.
+	begin := time.Now().Truncate(time.Hour).Add(2 * time.Hour)
 	synctest.Test(t, func(*testing.T) {
-		time.Sleep(time.Until(now) + time.Hour) // a bubble begins long before this program, whose times would then be negative
+		time.Sleep(time.Until(begin))
 		g = newGame(p, &memory{store: memstore.New()})
 		if err := g.play(); err != nil {
 			g.wrong("the harness failed", "%v", err)
