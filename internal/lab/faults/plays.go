@@ -22,7 +22,7 @@ func plays(args []string) (page string, err error) {
 	flags.Uint64Var(&s.Seed, "seed", uint64(time.Now().Unix()), "of the first play; the next ones count up")
 	flags.IntVar(&s.Side, "p", 0, "plays at a time (default by store and CPUs)")
 	flags.BoolVar(&s.Logs, "logs", false, "print each play that has a finding")
-	control := flags.Bool("control", false, "play on MySQL, MariaDB, Kubernetes and ZooKeeper without the version check, and expect two holders")
+	control := flags.Bool("control", false, "play with known faults in the library, and expect the judge to find them")
 	for on, n := range map[lottery.Ground]int{
 		lottery.Memory: 18_000, lottery.Redis: 2000, lottery.Postgres: 500, lottery.Etcd: 500,
 		lottery.MySQL: 200, lottery.MariaDB: 200, lottery.Kubernetes: 200, lottery.ZooKeeper: 200,

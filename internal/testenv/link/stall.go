@@ -42,6 +42,15 @@ func (s *Stalled) Pass() {
 	})
 }
 
+// HangUp closes the stalled connection for the client at once, as a proxy may. A request that is held back
+// still reaches the server after [Stalled.Pass].
+func (s *Stalled) HangUp() {
+	if c := s.conn.Load(); c != nil {
+		c.push(ToClient, packet{})
+		c.Mute()
+	}
+}
+
 // Reset ends the stalled connection with a TCP RST. What was held back is lost.
 func (s *Stalled) Reset() {
 	if c := s.conn.Load(); c != nil {

@@ -43,3 +43,27 @@ func TestAStalledConnectionHoldsUpNoOtherAndIsDeliveredOrLost(t *testing.T) {
 		}
 	}
 }
+
+func TestAStalledRequestArrivesAfterItsClientWasHungUpOn(t *testing.T) {
+	server := listen(t, "tcp", "127.0.0.1:0")
+	l := link.Start(t, server.Addr().String())
+	client := dial(t, l)
+	behind, err := server.Accept()
+	require.NoError(t, err)
+	defer behind.Close()
+	require.NoError(t, behind.SetDeadline(time.Now().Add(time.Minute)))
+
+	stalled := link.StallNext(link.ToServer, l)
+	_, err = io.WriteString(client, "late")
+	require.NoError(t, err)
+	<-stalled.Caught()
+	stalled.HangUp()
+	_, err = client.Read(make([]byte, 1))
+	require.ErrorIs(t, err, io.EOF)
+	require.NoError(t, client.Close())
+
+	stalled.Pass()
+	got, err := io.ReadAll(behind)
+	require.NoError(t, err)
+	assert.Equal(t, "late", string(got))
+}

@@ -11,8 +11,11 @@ import (
 	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
 )
 
-// uses are what the calls of a play want from names: half of them plain locks.
-var uses = [][]Verb{plain, plain, plain, plain, {Lead, Lead, Do}, {All, All, Do}, {OncePer}, {Remember}}
+// uses are what the calls of a play want from names. More than half of them are plain locks.
+var uses = [][]Verb{plain, plain, plain, plain, tries, {Lead, Lead, Do}, {All, All, Do}, {OncePer}, {Remember}}
+
+// tries never wait, so a name is often free when a late request arrives.
+var tries = []Verb{Try}
 
 var plain = []Verb{Do, Do, Do, Acquire, Try}
 
@@ -94,6 +97,9 @@ func New(on Ground, seed uint64) *Play {
 	for range draw.Pick(r, 0, 1, 2, 3, 4, 5) {
 		p.Events = append(p.Events, event(r, p.faults(), s))
 	}
+	if slices.Equal(use, tries) {
+		p.Events = append(p.Events, event(r, []world.Fault{LateConnection, ClosedConnection}, s))
+	}
 	if slices.Contains(use, OncePer) && draw.Chance(r, 2) {
 		for i := range p.Guards {
 			p.Guards[i].Period = draw.Pick(r, 0, 2*p.Period, draw.Spread(r, guard.MinTTL, 5*s.begins))
@@ -160,8 +166,7 @@ func (p *Play) faults() []world.Fault {
 	server := []world.Fault{
 		world.Partition, world.Partition, world.Requests, world.Replies, world.Latency, world.Refuse, world.Reset, world.Freeze, world.Freeze,
 	}
-	single := []world.Fault{LateConnection, LateConnection, DroppedConnection}
-	links, server = append(links, single...), append(server, single...)
+	links, server = append(links, stalls...), append(server, stalls...)
 	switch {
 	case p.On == Memory:
 		return append(links, LayerPanics, Dies)

@@ -3,6 +3,7 @@ package lottery
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
@@ -30,7 +31,7 @@ func (g *game) event(ctx context.Context, e Event) {
 	if !sleep(ctx, e.At) {
 		return
 	}
-	if e.Fault == LateConnection || e.Fault == DroppedConnection {
+	if slices.Contains(stalls, e.Fault) {
 		g.stallConnections(ctx, r, e.Fault, to)
 		return
 	}

@@ -165,7 +165,8 @@ func (g *game) workedLocked(v *visit) {
 		g.notStoredLocked(v)
 		return
 	}
-	trouble := g.troubleLocked(v.since().Add(-ttl), until)
+	from := v.since().Add(-ttl)
+	trouble := g.troubleLocked(from, until) + g.pausesLocked(v.Guard, from, until, ttl)
 	if trouble+g.ground.paused(v.since())+scales[g.On].slack/2 < ttl/3 && !g.endedLocked(g.leased(v)) && !s.odd() {
 		g.wrongLocked("a lease is lost though trouble was short", "%v: TTL %v, trouble of %v: %v", v, ttl, trouble, v.err)
 	}

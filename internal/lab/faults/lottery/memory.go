@@ -163,7 +163,7 @@ func sendOrRepeat[T any](ctx context.Context, w *wire, repeat bool, do func(cont
 	answered := make(chan answer[T], 1)
 	if there > 0 || back > 0 {
 		go delay(context.WithoutCancel(ctx), there, back, do, answered)
-		return await(ctx, answered)
+		return await(ctx, answered, nil)
 	}
 	stall := w.catch()
 	if stall == nil {
@@ -171,7 +171,7 @@ func sendOrRepeat[T any](ctx context.Context, w *wire, repeat bool, do func(cont
 	}
 	go func() { answered <- carry(context.WithoutCancel(ctx), stall, do) }()
 	if !repeat || !sleep(ctx, copyAfter) {
-		return await(ctx, answered)
+		return await(ctx, answered, stall.closed)
 	}
 	v, err := sendOrRepeat(ctx, w, repeat, do)
 	if err != nil {
@@ -194,12 +194,14 @@ func delay[T any](ctx context.Context, there, back time.Duration, do func(contex
 	answered <- answer[T]{v, err}
 }
 
-func await[T any](ctx context.Context, answered <-chan answer[T]) (none T, err error) {
+func await[T any](ctx context.Context, answered <-chan answer[T], closed <-chan struct{}) (none T, err error) {
 	limit := time.NewTimer(answerLimit)
 	defer limit.Stop()
 	select {
 	case a := <-answered:
 		return a.v, a.err
+	case <-closed:
+		return none, errBroken
 	case <-ctx.Done():
 		return none, context.Cause(ctx)
 	case <-limit.C:

@@ -12,9 +12,9 @@ import (
 
 // stalledRequest is a stalled connection in memory, where each request has its own.
 type stalledRequest struct {
-	wire          *wire
-	direction     link.Direction
-	caught, ended chan struct{}
+	wire                  *wire
+	direction             link.Direction
+	caught, closed, ended chan struct{}
 
 	end   sync.Once
 	reset bool // It is set before ended is closed.
@@ -22,7 +22,7 @@ type stalledRequest struct {
 
 func (m *memory) stallNext(to int, d link.Direction) stalled {
 	w := m.wires[to]
-	s := &stalledRequest{wire: w, direction: d, caught: make(chan struct{}), ended: make(chan struct{})}
+	s := &stalledRequest{wire: w, direction: d, caught: make(chan struct{}), closed: make(chan struct{}), ended: make(chan struct{})}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.stalls = append(w.stalls, s)
@@ -30,6 +30,7 @@ func (m *memory) stallNext(to int, d link.Direction) stalled {
 }
 
 func (s *stalledRequest) Caught() <-chan struct{} { return s.caught }
+func (s *stalledRequest) HangUp()                 { close(s.closed) }
 func (s *stalledRequest) Pass()                   { s.finish(false) }
 func (s *stalledRequest) Reset()                  { s.finish(true) }
 
@@ -56,6 +57,8 @@ func (w *wire) catch() *stalledRequest {
 	return s
 }
 
+var errBroken = fmt.Errorf("%w: the connection broke", guard.ErrUnavailable)
+
 // carry takes a request to the store and its answer back, and holds one of them until the stall ends.
 func carry[T any](ctx context.Context, s *stalledRequest, do func(context.Context) (T, error)) (a answer[T]) {
 	if s.direction == link.ToClient {
@@ -63,7 +66,7 @@ func carry[T any](ctx context.Context, s *stalledRequest, do func(context.Contex
 	}
 	<-s.ended
 	if s.reset {
-		return answer[T]{err: fmt.Errorf("%w: connection reset", guard.ErrUnavailable)}
+		return answer[T]{err: errBroken}
 	}
 	if s.direction == link.ToServer {
 		a.v, a.err = do(ctx)

@@ -41,6 +41,7 @@ const (
 
 	LateConnection    world.Fault = "one connection is delayed"
 	DroppedConnection world.Fault = "one connection is silent, and then reset"
+	ClosedConnection  world.Fault = "one connection is closed, and its request arrives late"
 
 	Crash       world.Fault = "a process of the server is killed, and it restarts"
 	Terminated  world.Fault = "pg_terminate_backend"
@@ -49,6 +50,9 @@ const (
 	Migration   world.Fault = "the schema is run again"
 	SessionEnds world.Fault = "a client is frozen beyond its session"
 )
+
+// stalls are the faults of single connections.
+var stalls = []world.Fault{LateConnection, DroppedConnection, ClosedConnection}
 
 // endedLocked reports whether the service may have ended a lease that was asked for
 // at a moment.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/lab/faults/draw"
@@ -14,6 +15,7 @@ import (
 // stalled is a connection that delivers nothing while the others work, as a [link.Stalled].
 type stalled interface {
 	Caught() <-chan struct{}
+	HangUp()
 	Pass()
 	Reset()
 }
@@ -26,11 +28,27 @@ const shortestStall = 30 * time.Millisecond
 func (g *game) stallConnections(ctx context.Context, r *rand.Rand, f world.Fault, to int) {
 	for range draw.Pick(r, 1, 5, 20) {
 		direction := draw.Pick(r, link.ToServer, link.ToServer, link.ToClient)
+		if f == ClosedConnection {
+			direction = link.ToServer
+		}
 		g.stallOne(ctx, g.ground.stallNext(to, direction), f, to, draw.Spread(r, shortestStall, scales[g.On].begins/2))
 		if ctx.Err() != nil {
 			return
 		}
 	}
+}
+
+// pausesLocked returns how long a Guard may have paused its renewals after the stalls between two times. Stalls that
+// hit one renewal after the other are a single outage for the lease, however short each of them is.
+func (g *game) pausesLocked(guard int, from, to time.Time, ttl time.Duration) (sum time.Duration) {
+	for _, t := range g.troubles {
+		hits := t.whom == guard || t.whom == everyone
+		overlaps := t.from.Before(to) && !t.over(from)
+		if hits && overlaps && slices.Contains(stalls, t.fault) {
+			sum += ttl / 10
+		}
+	}
+	return sum
 }
 
 func (g *game) stallOne(ctx context.Context, s stalled, f world.Fault, to int, lasts time.Duration) {
@@ -41,6 +59,9 @@ func (g *game) stallOne(ctx context.Context, s stalled, f world.Fault, to int, l
 		return
 	}
 	t := g.begin(f, to)
+	if f == ClosedConnection {
+		s.HangUp()
+	}
 	sleep(ctx, lasts)
 	if f == DroppedConnection {
 		s.Reset()

@@ -93,7 +93,8 @@ func (g *game) visit(over context.Context, c *Call) {
 func (g *game) enter(ctx context.Context, v *visit) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	v.entered, v.work = time.Now(), ctx
+	grant, _ := fence.Require(ctx)
+	v.entered, v.work, v.owner = time.Now(), ctx, grant.Owner
 	v.terms++
 	g.grants++
 	g.sayLocked("%v works with token %d", v, fence.From(ctx))
@@ -111,12 +112,24 @@ func (g *game) enter(ctx context.Context, v *visit) {
 	g.keptLocked(v)
 }
 
+// beginsLateLocked reports whether the lease of v may have ended between its grant and the beginning of the work.
+func (g *game) beginsLateLocked(v *visit) bool {
+	asked := g.leased(v)
+	if v.plain() && v.owner != "" { // The request that was granted is known.
+		asked = g.leases[v.Guard].get(v.owner).sent
+	}
+	return v.work.Err() != nil || g.voidLocked(asked)
+}
+
 // insideLocked checks who holds a name beside v, which has just got it: nobody but
 // those who let others in, and no more than the largest of their limits.
 func (g *game) insideLocked(v *visit, name string) {
+	if g.beginsLateLocked(v) {
+		return
+	}
 	inside, most := 1, v.Places
 	for _, o := range g.visits {
-		if o == v || !o.wants(name) || !o.works() || v.work.Err() != nil || g.voidLocked(g.leased(o)) {
+		if o == v || !o.wants(name) || !o.works() || g.voidLocked(g.leased(o)) {
 			continue
 		}
 		inside, most = inside+1, max(most, o.Places)
@@ -133,8 +146,6 @@ func (g *game) insideLocked(v *visit, name string) {
 func (g *game) tokenLocked(v *visit, name string, token fence.Token) {
 	last := g.last[name]
 	g.last[name] = v
-	grant, _ := fence.Require(v.work)
-	v.owner = grant.Owner
 	if last != nil {
 		if v.kept = v.plain() && last.plain() && v.owner == last.owner && !last.back.IsZero() && !v.asked.Before(last.back); v.kept {
 			g.keeps++
@@ -142,7 +153,7 @@ func (g *game) tokenLocked(v *visit, name string, token fence.Token) {
 				g.turnLocked(v)
 			}
 		}
-		if token <= g.tokens[name] && v.work.Err() == nil && !g.voidLocked(g.leased(last)) && !g.disorderedLocked() {
+		if token <= g.tokens[name] && !g.beginsLateLocked(v) && !g.voidLocked(g.leased(last)) && !g.disorderedLocked() {
 			g.wrongLocked("a token does not rise", "%v has %d after %v with %d", v, token, last, g.tokens[name])
 		}
 		if last.Guard != v.Guard && v.asked.Before(last.left) {
