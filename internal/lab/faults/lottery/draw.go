@@ -98,7 +98,7 @@ func New(on Ground, seed uint64) *Play {
 		p.Events = append(p.Events, event(r, p.faults(), s))
 	}
 	if slices.Equal(use, tries) {
-		p.Events = append(p.Events, event(r, []world.Fault{LateConnection, ClosedConnection}, s))
+		p.addPolling(r, together)
 	}
 	if slices.Contains(use, OncePer) && draw.Chance(r, 2) {
 		for i := range p.Guards {
@@ -106,6 +106,20 @@ func New(on Ground, seed uint64) *Play {
 		}
 	}
 	return p
+}
+
+// addPolling lets every Guard try one name again and again from a time on, as the replicas of a frequent job do,
+// while single connections stall.
+func (p *Play) addPolling(r *rand.Rand, from time.Duration) {
+	for i := range p.Guards {
+		p.Calls = append(p.Calls, Call{
+			Guard: i, Verb: Try, Begin: from, Times: 20,
+			Works: draw.Between(r, 0, soon), Pause: draw.Between(r, 0, soon),
+		})
+		p.Events = append(p.Events, Event{
+			Fault: draw.Pick(r, LateConnection, ClosedConnection), At: from + draw.Between(r, 0, soon), Draw: r.Uint64(),
+		})
+	}
 }
 
 func settings(r *rand.Rand, on Ground, ttl time.Duration) Settings {
