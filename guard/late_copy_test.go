@@ -171,3 +171,35 @@ func TestTheOwnersOfADeadShardDoNotHoldUpOtherReleases(t *testing.T) {
 		require.ErrorContains(t, g.Close(t.Context()), `["dead"]`)
 	})
 }
+
+// expectant is a store that may or may not expect a late request for each owner.
+type expectant struct {
+	*faults
+	expects bool
+}
+
+func (s expectant) MayGrantLate(string) bool { return s.expects }
+
+func TestAnExpiredLeaseIsAbandonedOnlyIfALateRequestIsExpected(t *testing.T) {
+	for expects, want := range map[bool]error{true: guard.ErrLost, false: nil} {
+		bubble(t, func(t *testing.T) {
+			store := expectant{newFaults(), expects}
+			var original guard.Request
+			store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+				original = r
+				return store.Store.Acquire(ctx, r)
+			}
+			g := newGuard(t, store, guard.TTL(10*time.Second))
+			require.NoError(t, guard.Do(t.Context(), g.Name("x"), func(context.Context) error {
+				store.mode.Store(refuses)
+				return nil
+			}))
+			time.Sleep(30 * time.Second)
+			store.mode.Store(passes)
+			time.Sleep(2 * time.Second)
+
+			_, err := store.Store.Acquire(t.Context(), original)
+			assert.ErrorIs(t, err, want, "the store expects a late request: %v", expects)
+		})
+	}
+}

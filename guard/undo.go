@@ -123,9 +123,7 @@ func (g *core) undoAll(list *undoList) {
 			by = slices.MinFunc([]time.Time{by, closed}, time.Time.Compare)
 		}
 		if !time.Now().Before(by) {
-			if by.Before(u.until) {
-				g.left = append(g.left, u.lease.Name)
-			}
+			g.giveUpLocked(u, by)
 			continue
 		}
 		tried = &u
@@ -148,6 +146,25 @@ func (g *core) undoAll(list *undoList) {
 		pause = min(2*pause, time.Second)
 		g.mu.Lock()
 	}
+}
+
+// giveUpLocked ends the attempts at u, whose time was up at by. A lease that has expired needs no release, but its owner
+// has to be abandoned if an earlier request could still get the name again.
+func (g *core) giveUpLocked(u undo, by time.Time) {
+	switch {
+	case by.Before(u.until):
+		g.left = append(g.left, u.lease.Name)
+	case u.lease.Token != 0 && g.mayGrantLate(u.lease.Owner):
+		g.addUndo(&g.outageUndos, Lease{Request: u.lease.Request}, u.since)
+	}
+}
+
+// mayGrantLate asks the optional method of that name, see [Store].
+func (g *core) mayGrantLate(owner string) (may bool) {
+	if store, ok := As[interface{ MayGrantLate(owner string) bool }](g.store); ok {
+		contain("the store's MayGrantLate", func() { may = store.MayGrantLate(owner) })
+	}
+	return may
 }
 
 // forgetSuspectsIfIdle drops the evidence of releases that were given up, which no answer would clear.

@@ -34,6 +34,14 @@ func TestALateRequestWhoseCopyWasRefusedLeavesNoLease(t *testing.T) {
 	}
 }
 
+func TestALateRequestAfterAnOutageLeavesNoLease(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	late := link.StartLate(t, server.Addr())
+	delayed, direct := redistest.ClientAt(t, late.Addr()), redistest.ClientAt(t, server.Addr())
+	clienttest.LateRequestAfterAnOutageLeavesNoLease(t, late, newStore(t, delayed), newStore(t, direct))
+}
+
 func TestOnlyKnownRepliesProveThatARequestDidNotRun(t *testing.T) {
 	t.Parallel()
 	server := redistest.Start(t)

@@ -2,7 +2,9 @@ package clienttest
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -38,4 +40,43 @@ func LateRequestLeavesNoLease(t *testing.T, late *link.Late, delayed, direct gua
 	require.NoError(t, err)
 	assert.Empty(t, holders)
 	require.NoError(t, other.Close(ctx))
+}
+
+// unreachable is a layer that fails all releases while it is down.
+type unreachable struct {
+	guard.Store
+	down *atomic.Bool
+}
+
+func (s unreachable) Release(ctx context.Context, l guard.Lease) error {
+	if s.down.Load() {
+		return guard.ErrUnavailable
+	}
+	return s.Store.Release(ctx, l)
+}
+
+// LateRequestAfterAnOutageLeavesNoLease delays a request until its copy was granted, and that lease has expired
+// because its release could not reach the store. direct is a store on the same server without the link.
+func LateRequestAfterAnOutageLeavesNoLease(t *testing.T, late *link.Late, delayed, direct guard.Store) {
+	t.Helper()
+	const name = "late-order"
+	ctx, nothing := t.Context(), func(context.Context) error { return nil }
+	var down atomic.Bool
+	store := guard.Stack(delayed, func(next guard.Store) guard.Store { return unreachable{next, &down} })
+	caller, err := guard.New(store, guard.TTL(2*time.Second), guard.ReleaseWithin(time.Millisecond))
+	require.NoError(t, err)
+	require.NoError(t, guard.Do(ctx, caller.Name("warm-up"), nothing))
+
+	late.Catch(name)
+	down.Store(true)
+	require.NoError(t, guard.Do(ctx, caller.Name(name), nothing))
+	time.Sleep(2 * time.Second) // By the Guard's own clock the lease is over then.
+	down.Store(false)
+	require.NoError(t, caller.Close(ctx))
+	late.Deliver(t)
+
+	inspector, _ := guard.As[guard.Inspector](direct)
+	holders, _, err := inspector.Inspect(ctx, name)
+	require.NoError(t, err)
+	assert.Empty(t, holders)
 }

@@ -25,3 +25,13 @@ func TestALateRequestWhoseCopyWasRefusedLeavesNoLease(t *testing.T) {
 		})
 	}
 }
+
+func TestALateRequestAfterAnOutageLeavesNoLease(t *testing.T) {
+	t.Parallel()
+	dsn := start(t)
+	u, err := url.Parse(dsn)
+	require.NoError(t, err)
+	late := link.StartLate(t, u.Host)
+	u.Host = late.Addr()
+	clienttest.LateRequestAfterAnOutageLeavesNoLease(t, late, newStore(t, "pgx", u.String()), newStore(t, "pgx", dsn))
+}
