@@ -2,6 +2,7 @@ package lottery
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
@@ -26,13 +27,29 @@ type wired struct {
 
 func (l *wired) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
 	sent := time.Now()
-	got, err := sendOrRepeat(ctx, l.wire, l.wire.repeats, func(ctx context.Context) (guard.Lease, error) {
+	acquire := func(ctx context.Context) (guard.Lease, error) {
 		if l.wire.isRetired(r.Owner) {
 			return guard.Lease{}, &guard.LostError{Name: r.Name, Reason: guard.LostGone}
 		}
 		return l.Store.Acquire(ctx, r)
-	})
-	return from(sent, got), err
+	}
+	patience := answerLimit
+	if l.wire.repeats {
+		patience = copyAfter
+	}
+	for copies := 0; ; copies++ {
+		got, err := sendWithin(ctx, l.wire, patience, acquire)
+		if answered := err == nil || errors.Is(err, guard.ErrHeld); !answered {
+			l.wire.expect(r.Owner)
+		}
+		switch {
+		case errors.Is(err, errStalled) && l.wire.repeats:
+			continue
+		case err != nil && copies > 0:
+			return guard.Lease{}, repeatedError{err}
+		}
+		return from(sent, got), err
+	}
 }
 
 func (l *wired) Renew(ctx context.Context, old guard.Lease) (guard.Lease, error) {
@@ -47,6 +64,25 @@ func (l *wired) Release(ctx context.Context, lease guard.Lease) error {
 		return struct{}{}, l.Store.Release(ctx, lease)
 	})
 	return err
+}
+
+// repeatedError is the error of a request of which an earlier copy may still be granted, see [guard.Store].
+type repeatedError struct{ error }
+
+func (e repeatedError) Unwrap() error    { return e.error }
+func (repeatedError) MaybeGranted() bool { return true }
+
+// MayGrantLate reports whether an acquisition for owner has gone unanswered.
+func (l *wired) MayGrantLate(owner string) bool {
+	l.wire.mu.Lock()
+	defer l.wire.mu.Unlock()
+	return l.wire.late[owner]
+}
+
+func (w *wire) expect(owner string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.late[owner] = true
 }
 
 // retire refuses the acquisitions of an owner that arrive after its release. A store across a network does that

@@ -84,7 +84,7 @@ type leased struct {
 func (l *leased) Acquire(ctx context.Context, r guard.Request) (lease guard.Lease, err error) {
 	sent := time.Now()
 	r.Label = r.Owner
-	err = l.by.contact(r.Owner, "Acquire", func() (err error) {
+	err = l.by.contact(r.Owner, "Acquire", 0, func() (err error) {
 		lease, err = l.Store.Acquire(ctx, r)
 		return err
 	})
@@ -100,7 +100,7 @@ func (l *leased) Acquire(ctx context.Context, r guard.Request) (lease guard.Leas
 func (l *leased) Renew(ctx context.Context, old guard.Lease) (lease guard.Lease, err error) {
 	sent := time.Now()
 	old.Label = old.Owner
-	err = l.by.contact(old.Owner, "Renew", func() (err error) {
+	err = l.by.contact(old.Owner, "Renew", old.Token, func() (err error) {
 		lease, err = l.Store.Renew(ctx, old)
 		return err
 	})
@@ -112,7 +112,7 @@ func (l *leased) Renew(ctx context.Context, old guard.Lease) (lease guard.Lease,
 
 func (l *leased) Release(ctx context.Context, lease guard.Lease) error {
 	lease.Label = lease.Owner
-	return l.by.contact(lease.Owner, "Release", func() error { return l.Store.Release(ctx, lease) })
+	return l.by.contact(lease.Owner, "Release", lease.Token, func() error { return l.Store.Release(ctx, lease) })
 }
 
 func (l *leased) Save(ctx context.Context, lease guard.Lease, v guard.Saved) (guard.Version, error) {

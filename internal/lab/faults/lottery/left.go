@@ -50,8 +50,8 @@ func (g *game) close() {
 	var all sync.WaitGroup
 	for i, locks := range g.guards {
 		all.Go(func() {
+			err := g.closeWithin(i, locks)
 			limit, judged := g.closes(i)
-			err := g.closeWithin(locks, limit)
 			g.mu.Lock()
 			g.lives[i].closed = err == nil
 			g.mu.Unlock()
@@ -63,11 +63,14 @@ func (g *game) close() {
 	all.Wait()
 }
 
-// closeWithin waits for Close until limit and the slack have passed. The slack grows if
-// the machine stands still meanwhile, so it is read again at the deadline.
-func (g *game) closeWithin(locks *guard.Guard, limit time.Duration) error {
+// closeWithin waits for Close until its limit and the slack have passed. These grow if a fault
+// begins or the machine stands still meanwhile, so they are read again at the deadline.
+func (g *game) closeWithin(i int, locks *guard.Guard) error {
 	from := time.Now()
-	deadline := func() time.Time { return from.Add(limit + g.slack(from)) }
+	deadline := func() time.Time {
+		limit, _ := g.closes(i)
+		return from.Add(limit + g.slack(from))
+	}
 	for {
 		ctx, cancel := context.WithDeadline(context.Background(), deadline())
 		err := locks.Close(ctx)

@@ -57,13 +57,14 @@ type wire struct {
 	stalls  []*stalledRequest // They wait for the next requests.
 	repeats bool              // It sends a copy of a stalled acquisition, as the Redis store does.
 	retired map[string]bool   // The releases of these owners have arrived.
+	late    map[string]bool   // An acquisition of each of these owners has got no answer.
 }
 
 func (m *memory) open(i int, _ Settings) (guard.Store, func(context.Context), error) {
 	if i == judgeClient {
 		return m.store, nil, nil
 	}
-	w := &wire{repeats: i%2 == 0, retired: map[string]bool{}}
+	w := &wire{repeats: i%2 == 0, retired: map[string]bool{}, late: map[string]bool{}}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.wires = append(m.wires, w)
@@ -137,74 +138,4 @@ func (w *wire) delays() (there, back time.Duration, err error) {
 		return 0, 0, fmt.Errorf("%w: connection refused", guard.ErrUnavailable)
 	}
 	return 0, 0, nil
-}
-
-// answer is what the store has returned.
-type answer[T any] struct {
-	v   T
-	err error
-}
-
-// copyAfter is how long a wire that repeats requests waits before it does.
-const copyAfter = 25 * time.Millisecond
-
-// send takes a request to the store and its answer back. A request that nobody
-// waits for any more may still arrive.
-func send[T any](ctx context.Context, w *wire, do func(context.Context) (T, error)) (T, error) {
-	return sendOrRepeat(ctx, w, false, do)
-}
-
-// sendOrRepeat is send, but with repeat it gives up a stalled connection and sends a copy on another.
-func sendOrRepeat[T any](ctx context.Context, w *wire, repeat bool, do func(context.Context) (T, error)) (none T, err error) {
-	there, back, err := w.delays()
-	if err != nil {
-		return none, err
-	}
-	answered := make(chan answer[T], 1)
-	if there > 0 || back > 0 {
-		go delay(context.WithoutCancel(ctx), there, back, do, answered)
-		return await(ctx, answered, nil)
-	}
-	stall := w.catch()
-	if stall == nil {
-		return do(ctx)
-	}
-	go func() { answered <- carry(context.WithoutCancel(ctx), stall, do) }()
-	if !repeat || !sleep(ctx, copyAfter) {
-		return await(ctx, answered, stall.closed)
-	}
-	v, err := sendOrRepeat(ctx, w, repeat, do)
-	if err != nil {
-		err = repeatedError{err}
-	}
-	return v, err
-}
-
-// delay takes a request to the store and its answer back, unless the network gives up first.
-func delay[T any](ctx context.Context, there, back time.Duration, do func(context.Context) (T, error), answered chan<- answer[T]) {
-	if there > lateLimit {
-		return
-	}
-	time.Sleep(there)
-	v, err := do(ctx)
-	if back > lateLimit {
-		return
-	}
-	time.Sleep(back)
-	answered <- answer[T]{v, err}
-}
-
-func await[T any](ctx context.Context, answered <-chan answer[T], closed <-chan struct{}) (none T, err error) {
-	limit := time.NewTimer(answerLimit)
-	defer limit.Stop()
-	select {
-	case a := <-answered:
-		return a.v, a.err
-	case <-closed:
-		return none, errBroken
-	case <-ctx.Done():
-		return none, context.Cause(ctx)
-	case <-limit.C:
-		return none, fmt.Errorf("%w: no answer", guard.ErrUnavailable)
-	}
 }

@@ -1,12 +1,9 @@
 package lottery
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"sync"
 
-	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/testenv/link"
 )
 
@@ -56,26 +53,3 @@ func (w *wire) catch() *stalledRequest {
 	close(s.caught)
 	return s
 }
-
-var errBroken = fmt.Errorf("%w: the connection broke", guard.ErrUnavailable)
-
-// carry takes a request to the store and its answer back, and holds one of them until the stall ends.
-func carry[T any](ctx context.Context, s *stalledRequest, do func(context.Context) (T, error)) (a answer[T]) {
-	if s.direction == link.ToClient {
-		a.v, a.err = do(ctx)
-	}
-	<-s.ended
-	if s.reset {
-		return answer[T]{err: errBroken}
-	}
-	if s.direction == link.ToServer {
-		a.v, a.err = do(ctx)
-	}
-	return a
-}
-
-// repeatedError is the error of a request of which an earlier copy may still be granted, see [guard.Store].
-type repeatedError struct{ error }
-
-func (e repeatedError) Unwrap() error    { return e.error }
-func (repeatedError) MaybeGranted() bool { return true }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/lab/faults/client"
 )
@@ -30,6 +31,7 @@ type contact struct {
 	open         int       // So many have not ended.
 	verb         string    // of the last one
 	err          error
+	token        fence.Token // This is the highest that a request has carried.
 }
 
 // releaseFailed reports whether the last request was a release that the store has not confirmed.
@@ -38,12 +40,13 @@ func (c contact) releaseFailed() bool {
 }
 
 // contact runs a request about the lease of an owner, and records it.
-func (l *leases) contact(owner, verb string, request func() error) (err error) {
+func (l *leases) contact(owner, verb string, token fence.Token, request func() error) (err error) {
 	sent := time.Now()
 	l.mu.Lock()
 	c := cmp.Or(l.contacts[owner], &contact{first: sent})
 	l.contacts[owner] = c
 	c.open++
+	c.token = max(c.token, token)
 	l.mu.Unlock()
 
 	err = client.ErrHook // It stays if the request panics.
@@ -60,28 +63,32 @@ func (l *leases) contact(owner, verb string, request func() error) (err error) {
 	return request()
 }
 
-// forgot reports whether the Guard has done nothing about the lease of an owner since a time at which the store had it.
+// forgot reports whether the Guard has done nothing about the lease of an owner since it was seen at the store.
 // It also returns the last request.
-func (l *leases) forgot(owner string, since time.Time) (last contact, forgot bool) {
+func (l *leases) forgot(owner string, seen sighting) (last contact, forgot bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := l.contacts[owner]
 	if c == nil {
 		return contact{}, false // It is the owner of another Guard.
 	}
-	if c.open > 0 || !c.ended.Before(since) {
+	if c.open > 0 || !c.ended.Before(seen.from) {
 		return *c, false
 	}
-	// A Guard gives up a release once the lease has ended by itself, also if it has waited behind another release.
-	_, wasGranted := l.of[owner]
-	waitedItOut := wasGranted && l.heldUp.After(since)
-	return *c, !c.releaseFailed() && !waitedItOut
+	known, wasGranted := l.of[owner]
+	if isUnknownGrant := !wasGranted || seen.token > max(known.token, c.token); isUnknownGrant {
+		return *c, true
+	}
+	// A Guard stops releasing a lease that it knows once that has ended by itself. The release may also have
+	// waited behind another one for so long.
+	return *c, !c.releaseFailed() && !l.heldUp.After(seen.from)
 }
 
 // sighting is a lease that the store had at some moment after from.
 type sighting struct {
-	name string
-	from time.Time
+	name  string
+	token fence.Token
+	from  time.Time
 }
 
 // look notes the leases that the store has. Their labels are their owners, see [leased].
@@ -94,7 +101,7 @@ func (g *game) look() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if !s.Rests && from.After(g.sightings[s.Holder].from) {
-			g.sightings[s.Holder] = sighting{s.Name, from}
+			g.sightings[s.Holder] = sighting{s.Name, s.Token, from}
 		}
 		return true
 	})
@@ -108,7 +115,7 @@ func (g *game) judgeOrphans() {
 	for _, owner := range slices.Sorted(maps.Keys(g.sightings)) {
 		seen := g.sightings[owner]
 		for i, leases := range g.leases {
-			last, forgot := leases.forgot(owner, seen.from)
+			last, forgot := leases.forgot(owner, seen)
 			if forgot && g.lives[i].closed && !g.endedLocked(last.first) {
 				g.wrongLocked(orphaned, "guard %d had %s at %.3f s, and its last request about that lease was %s at %.3f s: %v",
 					i, seen.name, seen.from.Sub(g.began).Seconds(), last.verb, last.ended.Sub(g.began).Seconds(), last.err)
