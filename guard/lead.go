@@ -16,8 +16,10 @@ var leading = &plan{ownLease: true, ownLabel: true, patient: true, endless: true
 //
 // Lead ends when fn has returned by itself, and returns what fn returned. So if fn gives up at each
 // error, a server that is away for a moment can leave the fleet without a leader: go on in fn, or
-// call Lead again. When ctx ends it
-// returns, too: what fn returned if this process was the leader, else ctx's cause. It returns
+// call Lead again. But if fn fails and the release shows that the lease was lost, Lead takes that for
+// the reason, and waits for its next term.
+//
+// When ctx ends Lead returns what fn returned if this process was the leader, else ctx's cause. It returns
 // an error that does not go away by waiting, such as [ErrClosed], or a password that has never worked
 // or that the store has refused for two minutes.
 //

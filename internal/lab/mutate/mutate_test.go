@@ -34,7 +34,7 @@ func TestEveryMutantApplies(t *testing.T) {
 			assert.True(t, slices.ContainsFunc(tests, regexp.MustCompile(pattern).MatchString), "%s names no test that exists", m.Name)
 		}
 	}
-	assert.Equal(t, []string{"elapsed-ignored", "grace-off", "late-grant-forgotten", "naive-max", "version-unchecked", "write-back-unconditional"},
+	assert.Equal(t, []string{"elapsed-ignored", "grace-off", "naive-max", "version-unchecked", "write-back-unconditional"},
 		controls, "only the control group of the fault suite may lack a test")
 }
 

@@ -125,7 +125,7 @@ func (g *game) waitedLocked(v *visit, waited time.Duration) {
 
 // workedLocked is for a call that got the name.
 func (g *game) workedLocked(v *visit) {
-	if v.waitsAgain() {
+	if g.waitsAgain(v) {
 		return
 	}
 	s, slack, limit := g.Guards[v.Guard], g.slack(v.left), g.finishes(v)

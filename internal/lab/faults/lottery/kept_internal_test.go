@@ -9,6 +9,37 @@ import (
 	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
 )
 
+func TestALongerPeriodCountsFromARecordedRunUntilAShorterOneIsDue(t *testing.T) {
+	began := time.Now()
+	// Guard 0 has a period of 100 s, and runs at second 0. Guard 1 has one of 1000 s.
+	for name, tc := range map[string]struct {
+		recorded       bool
+		shorterCall    time.Duration // Guard 0 calls again at this time, unless it is 0.
+		longerPeriodAt time.Duration
+		tooSoon        bool
+	}{
+		"after its own cool-down":             {recorded: true, longerPeriodAt: 901 * time.Second},
+		"within its own cool-down":            {recorded: true, longerPeriodAt: 500 * time.Second, tooSoon: true},
+		"after an unrecorded run's cool-down": {longerPeriodAt: 91 * time.Second},
+		"within an unrecorded run's":          {longerPeriodAt: 89 * time.Second, tooSoon: true},
+		"after a call that was due":           {recorded: true, shorterCall: 91 * time.Second, longerPeriodAt: 500 * time.Second},
+		"after a call that was not due":       {recorded: true, shorterCall: 89 * time.Second, longerPeriodAt: 500 * time.Second, tooSoon: true},
+	} {
+		g := newGame(&Play{On: Memory, Guards: []Settings{{}, {Period: 1000 * time.Second}}, Period: 100 * time.Second}, &memory{})
+		g.leases = []*leases{newLeases(), newLeases()}
+		run := &visit{Call: &Call{Verb: OncePer}, owner: "runner", asked: began}
+		v := &visit{Call: &Call{Verb: OncePer, Guard: 1}, entered: began.Add(tc.longerPeriodAt)}
+		g.visits = []*visit{run, v}
+		if tc.recorded {
+			g.leases[0].noteStart(run.owner)
+		}
+		if tc.shorterCall > 0 {
+			g.visits = append(g.visits, &visit{Call: run.Call, back: began.Add(tc.shorterCall)})
+		}
+		assert.Equal(t, tc.tooSoon, g.tooSoonLocked(run, v), name)
+	}
+}
+
 func TestOnlyARunJustifiesASkip(t *testing.T) {
 	began := time.Now()
 	at := func(second int) time.Time {

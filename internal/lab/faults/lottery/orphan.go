@@ -1,16 +1,13 @@
 package lottery
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/internal/lab/faults/client"
 )
 
 // This file finds leases that nobody works under. The judge reads the store through a client of its own. A Guard
@@ -24,44 +21,6 @@ const judgeClient = -1
 
 // lateArrival is how long after the end of a fault the judge looks, so that what was held back has arrived.
 const lateArrival = 20 * time.Millisecond
-
-// contact is what a Guard has sent about the lease of one owner.
-type contact struct {
-	first, ended time.Time // The first request began, and the last one ended.
-	open         int       // So many have not ended.
-	verb         string    // of the last one
-	err          error
-	token        fence.Token // This is the highest that a request has carried.
-}
-
-// releaseFailed reports whether the last request was a release that the store has not confirmed.
-func (c contact) releaseFailed() bool {
-	return c.verb == "Release" && c.err != nil && !errors.Is(c.err, guard.ErrLost)
-}
-
-// contact runs a request about the lease of an owner, and records it.
-func (l *leases) contact(owner, verb string, token fence.Token, request func() error) (err error) {
-	sent := time.Now()
-	l.mu.Lock()
-	c := cmp.Or(l.contacts[owner], &contact{first: sent})
-	l.contacts[owner] = c
-	c.open++
-	c.token = max(c.token, token)
-	l.mu.Unlock()
-
-	err = client.ErrHook // It stays if the request panics.
-	defer func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		c.open--
-		c.ended, c.verb, c.err = time.Now(), verb, err
-		isSlowRelease := verb == "Release" && time.Since(sent) > lateArrival
-		if isSlowRelease || c.releaseFailed() {
-			l.heldUp = c.ended.Add(releasePause)
-		}
-	}()
-	return request()
-}
 
 // forgot reports whether the Guard has done nothing about the lease of an owner since it was seen at the store.
 // It also returns the last request.

@@ -113,10 +113,15 @@ func (g *game) resign(v *visit) {
 }
 
 // waitsAgain reports whether the leadership of v was lost in the moment between the end of its
-// work and Lead's look at it. Then Lead waits for the next term, though v did not resign.
-func (v *visit) waitsAgain() bool {
+// work and Lead's look at it, or whether only the release after failed work has shown the loss.
+// Then Lead waits for the next term, though v did not resign.
+func (g *game) waitsAgain(v *visit) bool {
+	if v.Verb != Lead || v.lost != nil {
+		return false
+	}
 	cause := context.Cause(v.work)
-	return v.Verb == Lead && v.lost == nil && errors.Is(cause, guard.ErrLost) && !errors.Is(cause, errGroup)
+	justLost := errors.Is(cause, guard.ErrLost) && !errors.Is(cause, errGroup)
+	return justLost || v.result != nil && g.leases[v.Guard].releaseFoundLost(v.owner)
 }
 
 // work is what v does under the name.
