@@ -108,11 +108,11 @@ servers() { bash .ci/servers.sh; }
 clientgo() { make clientgo; }
 
 # The timing step plays on the other stores. The control group must then show two holders, which on
-# MySQL only about one play in six does.
+# MySQL only about one play in six does, and a forgotten lease, which on Redis one in fifty does.
 lottery() {
 	local play=(go run -C internal/lab ./faults lottery -seed "${HOLDFAST_TEST_SEED:-1}" -memory 0 -redis 0 -postgres 0 -etcd 0 -zookeeper 0) status=0
 	"${play[@]}" -mysql 40 -mariadb 0 -kubernetes 0 -logs || status=1
-	"${play[@]}" -mysql 100 -mariadb 60 -kubernetes 24 -control || status=1
+	"${play[@]}" -memory 500 -redis 500 -mysql 100 -mariadb 60 -kubernetes 24 -control || status=1
 	return $status
 }
 
