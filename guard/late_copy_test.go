@@ -180,7 +180,7 @@ type expectant struct {
 
 func (s expectant) MayGrantLate(string) bool { return s.expects }
 
-func TestAnExpiredLeaseIsAbandonedOnlyIfALateRequestIsExpected(t *testing.T) {
+func TestAnExpiredLeaseIsReleasedOnlyIfALateRequestIsExpected(t *testing.T) {
 	for expects, want := range map[bool]error{true: guard.ErrLost, false: nil} {
 		bubble(t, func(t *testing.T) {
 			store := expectant{newFaults(), expects}
@@ -200,6 +200,39 @@ func TestAnExpiredLeaseIsAbandonedOnlyIfALateRequestIsExpected(t *testing.T) {
 
 			_, err := store.Store.Acquire(t.Context(), original)
 			assert.ErrorIs(t, err, want, "the store expects a late request: %v", expects)
+		})
+	}
+}
+
+// The lease of a run lasts for the whole cool-down, so it has not expired when its TTL is over.
+func TestAReleaseAfterAnOutageKeepsTheCoolDownOfARun(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := expectant{newFaults(), true}
+		n := newGuard(t, store).Name("job")
+		ran, _ := guard.OncePer(t.Context(), n, 24*time.Hour, func(context.Context) error {
+			store.mode.Store(refuses)
+			return nil
+		})
+		require.True(t, ran)
+		time.Sleep(5 * time.Minute)
+		store.mode.Store(passes)
+		time.Sleep(time.Minute)
+		assert.False(t, ranNow(t, n, 24*time.Hour))
+	})
+}
+
+func TestCloseReportsALateRequestOnlyWhileItMayArrive(t *testing.T) {
+	for outage, want := range map[time.Duration]error{15 * time.Minute: guard.ErrUnavailable, 16 * time.Minute: nil} {
+		bubble(t, func(t *testing.T) {
+			store := expectant{newFaults(), true}
+			g, err := guard.New(store)
+			require.NoError(t, err)
+			require.NoError(t, guard.Do(t.Context(), g.Name("x"), func(context.Context) error {
+				store.mode.Store(refuses)
+				return nil
+			}))
+			time.Sleep(outage)
+			assert.ErrorIs(t, g.Close(t.Context()), want, "after %v", outage)
 		})
 	}
 }

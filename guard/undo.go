@@ -23,6 +23,8 @@ type undo struct {
 	lease Lease
 	since time.Time
 	until time.Time // then it is over by itself
+
+	extended bool // It goes on beyond the lease's TTL, because a request of its owner may still arrive.
 }
 
 // undoList holds undos for the goroutines that send them. Guard.mu protects it.
@@ -47,10 +49,14 @@ func (g *core) abandonLocked(r Request, err error) {
 
 func (g *core) addUndo(list *undoList, l Lease, since time.Time) {
 	now := time.Now()
-	u := undo{l, since, now.Add(l.TTL)}
+	u := undo{lease: l, since: since, until: now.Add(l.TTL)}
 	if l.Token == 0 {
 		u.until = now.Add(max(l.TTL, lateFor))
 	}
+	g.enqueue(list, u)
+}
+
+func (g *core) enqueue(list *undoList, u undo) {
 	if len(list.pending) >= undoMost && g.stage == serving { // Afterwards the leases that are held bound the list.
 		if len(g.left) < undoMost {
 			g.left = append(g.left, list.pending[0].lease.Name)
@@ -148,14 +154,16 @@ func (g *core) undoAll(list *undoList) {
 	}
 }
 
-// giveUpLocked ends the attempts at u, whose time was up at by. A lease that has expired needs no release, but its owner
-// has to be abandoned if an earlier request could still get the name again.
+// giveUpLocked ends the attempts at u, whose time was up at by. But if an earlier request could get the name again,
+// the store still has to hear of the release. Abandoning the owner instead would end a cool-down that the lease reserves.
 func (g *core) giveUpLocked(u undo, by time.Time) {
 	switch {
 	case by.Before(u.until):
 		g.left = append(g.left, u.lease.Name)
-	case u.lease.Token != 0 && g.mayGrantLate(u.lease.Owner):
-		g.addUndo(&g.outageUndos, Lease{Request: u.lease.Request}, u.since)
+	case u.lease.Token == 0, u.extended: // It has outlasted every late request.
+	case g.mayGrantLate(u.lease.Owner):
+		u.until, u.extended = time.Now().Add(lateFor), true
+		g.enqueue(&g.outageUndos, u)
 	}
 }
 
