@@ -38,9 +38,9 @@ func (l *leases) forgot(owner string, seen sighting) (last contact, forgot bool)
 	if isUnknownGrant := !wasGranted || seen.token > max(known.token, c.token); isUnknownGrant {
 		return *c, true
 	}
-	// A Guard stops releasing a lease that it knows once that has ended by itself. The release may also have
-	// waited behind another one for so long.
-	return *c, !c.releaseFailed() && !l.heldUp.After(seen.from)
+	// A Guard tries for one TTL to release a lease that it knows, and may spend that time behind another release.
+	// The lease then ends by itself, which for a run of OncePer is at the end of the cool-down.
+	return *c, !l.heldUp.After(c.ended)
 }
 
 // sighting is a lease that the store had at some moment after from.
