@@ -40,7 +40,11 @@ func (g *game) judgeLeft() {
 	if g.On == Redis {
 		each += crowd
 	}
-	if n > on+len(names)+each*len(g.guards) { // a request about each name may still be on its way
+	perCall := 1
+	if g.On.swaps() { // A request that waits for the server has three goroutines there.
+		perCall = 3
+	}
+	if n > perCall*on+len(names)+each*len(g.guards) { // a request about each name may still be on its way
 		g.wrongLocked("goroutines are left", "%d, and %d calls are on", n, on)
 	}
 }

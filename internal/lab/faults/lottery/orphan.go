@@ -66,8 +66,7 @@ func (g *game) look() {
 	})
 }
 
-// judgeOrphans checks the leases of each Guard whose Close has returned nil. A store that has lost its data may
-// have forgotten that it has to refuse a late request.
+// judgeOrphans checks the leases of each Guard whose Close has returned nil.
 func (g *game) judgeOrphans() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -75,10 +74,18 @@ func (g *game) judgeOrphans() {
 		seen := g.sightings[owner]
 		for i, leases := range g.leases {
 			last, forgot := leases.forgot(owner, seen)
-			if forgot && g.lives[i].closed && !g.endedLocked(last.first) {
+			if forgot && g.lives[i].closed && !g.forgetsLocked(last) {
 				g.wrongLocked(orphaned, "guard %d had %s at %.3f s, and its last request about that lease was %s at %.3f s: %v",
 					i, seen.name, seen.from.Sub(g.began).Seconds(), last.verb, last.ended.Sub(g.began).Seconds(), last.err)
 			}
 		}
 	}
+}
+
+// forgetsLocked reports whether the store may have forgotten the last request about a lease. That is so after a loss of
+// data, and for a release on PostgreSQL, which does not wait for the disk.
+func (g *game) forgetsLocked(last contact) bool {
+	crashedSince := slices.ContainsFunc(g.troubles, func(t *trouble) bool { return t.fault == Crash && !t.over(last.ended) })
+	lostRelease := g.On == Postgres && last.verb == "Release" && crashedSince
+	return lostRelease || g.endedLocked(last.first)
 }
