@@ -59,6 +59,9 @@ func (g *game) look() {
 	_ = g.inspector.List(ctx, func(s guard.State) bool { // The server may have another fault just now.
 		g.mu.Lock()
 		defer g.mu.Unlock()
+		if s.Places > 0 { // Its token is made up.
+			s.Token = 0
+		}
 		if !s.Rests && from.After(g.sightings[s.Holder].from) {
 			g.sightings[s.Holder] = sighting{s.Name, s.Token, from}
 		}
