@@ -49,7 +49,7 @@ func (g *game) judge() {
 	defer g.mu.Unlock()
 	for _, v := range g.visits {
 		switch {
-		case g.outlivedLocked(v):
+		case g.outlivedLocked(v), g.isFinishing(v):
 		case v.back.IsZero():
 			g.wrongLocked("a call never returns", "%v", v)
 		case v.panicked:
@@ -178,6 +178,12 @@ func (g *game) notStoredLocked(v *visit) {
 	if v.Verb != Remember || !troubled && g.Period > g.slack(v.left) {
 		g.wrongLocked("a value is not stored though nothing was wrong", "%v: %v", v, v.err)
 	}
+}
+
+// isFinishing reports whether v has not returned after its work, and still has time for that. On real servers a
+// play ends before that time does.
+func (g *game) isFinishing(v *visit) bool {
+	return v.back.IsZero() && !v.left.IsZero() && time.Since(v.left) <= g.finishes(v)+g.slack(v.left)
 }
 
 // finishes is how long v may take to return after its work.

@@ -2,6 +2,7 @@ package lottery
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -47,4 +48,16 @@ func TestOnlyAnUnsavedStartGivesOncePerThirtySecondsForItsOutcome(t *testing.T) 
 		run := &visit{Call: &Call{Verb: OncePer}, owner: "runner", left: left}
 		assert.Equal(t, tc.want+releaseLimit+observing, g.finishes(run), name)
 	}
+}
+
+func TestACallNeverReturnsOnlyOnceItsTimeAfterTheWorkIsUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for since, stuck := range map[time.Duration]bool{releaseLimit: false, releaseLimit + time.Second: true} {
+			g := partitioned(time.Millisecond)
+			g.lives = make([]process, len(g.Guards))
+			g.visits = []*visit{{Call: &Call{Verb: Do}, left: time.Now().Add(-since)}}
+			g.judge()
+			assert.Equal(t, stuck, len(g.found) > 0, "%v after the work", since)
+		}
+	})
 }
