@@ -23,12 +23,16 @@ func (s Settings) lasts() time.Duration {
 }
 
 // leased is when the lease of v was asked for, or renewed, at the earliest: a kept one is good
-// for calls in the first third of its term.
+// for calls in the first third of its term, and one that was handed on may be older than its call.
 func (g *game) leased(v *visit) time.Time {
+	earliest := v.asked
 	if s := g.Guards[v.Guard]; s.Keep > 0 {
-		return v.asked.Add(-s.lasts() / 3)
+		earliest = v.asked.Add(-s.lasts() / 3)
 	}
-	return v.asked
+	if sent := g.leases[v.Guard].get(v.owner).sent; !sent.IsZero() && sent.Before(earliest) {
+		return sent
+	}
+	return earliest
 }
 
 // plain reports whether v holds its name while it works, and at no other time.

@@ -61,3 +61,13 @@ func TestACallNeverReturnsOnlyOnceItsTimeAfterTheWorkIsUp(t *testing.T) {
 		}
 	})
 }
+
+func TestAFaultBeforeACallConcernsItOnlyIfItsLeaseIsOlder(t *testing.T) {
+	g := partitioned(time.Millisecond)
+	g.troubles = []*trouble{{fault: world.ClockForward, from: g.began, to: g.began}}
+	before, after := g.began.Add(-time.Millisecond), g.began.Add(time.Millisecond)
+	g.leases[0].of = map[string]confirmed{"handed on": {sent: before}, "its own": {sent: after}}
+	for owner, ended := range map[string]bool{"handed on": true, "its own": false, "unknown": false} {
+		assert.Equal(t, ended, g.endedLocked(g.leased(&visit{Call: &Call{Verb: Do}, owner: owner, asked: after})), owner)
+	}
+}
