@@ -20,8 +20,8 @@ const maxAll = undoMost
 // The names must come from one Guard and its classes; one that is there twice is acquired once.
 // Otherwise All works as [Do] inside [Do]: an option such as [Wait] holds for each name, and the
 // time of [MaxHold] begins while All waits for the others. If it ends before fn runs All returns
-// an [ErrLost]. If a lock is lost in another way while All waits, All starts over, and takes the
-// time so far off each Wait.
+// an [ErrLost]. If a lock is lost in another way while All waits, All starts over, and
+// subtracts the time that has passed from each Wait.
 func All(ctx context.Context, names []Name, fn func(context.Context) error) error {
 	if fn == nil || len(names) == 0 {
 		return invalid("All: the function is nil, or there are no names")

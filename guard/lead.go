@@ -19,7 +19,7 @@ var leading = &plan{ownLease: true, ownLabel: true, patient: true, endless: true
 // call Lead again. But if fn fails and the release shows that the lease was lost, Lead takes that for
 // the reason, and waits for its next term.
 //
-// When ctx ends Lead returns what fn returned if this process was the leader, else ctx's cause. It returns
+// When ctx ends Lead returns what fn returned if this process was the leader, else ctx's cause. It also returns
 // an error that does not go away by waiting, such as [ErrClosed], or a password that has never worked
 // or that the store has refused for two minutes.
 //
@@ -49,7 +49,7 @@ func Lead(ctx context.Context, n Name, fn func(context.Context) error) error {
 			return err
 		case failed && permanent(own), !lost && !curable(err): // another term would end the same way
 			return err
-		case ctx.Err() != nil && !endedBeforeCtx: // Otherwise it was no leader any more, and the next turn returns the cause.
+		case ctx.Err() != nil && !endedBeforeCtx: // If the term ended first, the next pass of the loop returns ctx's cause.
 			return err
 		}
 		pause(ctx, time.Second/4) // MaxWaiters and Backoff may have refused it at once

@@ -154,8 +154,9 @@ func (g *core) undoAll(list *undoList) {
 	}
 }
 
-// giveUpLocked ends the attempts at u, whose time was up at by. But if an earlier request could get the name again,
-// the store still has to hear of the release. Abandoning the owner instead would end a cool-down that the lease reserves.
+// giveUpLocked handles a release whose time ran out at by. It is extended if a delayed request of its owner could still
+// get the name, so that the store learns to refuse that request. Abandoning the owner instead would end a cool-down
+// that the lease reserves.
 func (g *core) giveUpLocked(u undo, by time.Time) {
 	switch {
 	case by.Before(u.until):

@@ -129,7 +129,8 @@ func (g *game) insideLocked(v *visit, name string) {
 	}
 	inside, most := 1, v.Places
 	for _, o := range g.visits {
-		if o == v || !o.wants(name) || !o.works() || g.voidLocked(g.leased(o)) {
+		holdsIt := o != v && o.wants(name) && o.works()
+		if !holdsIt || g.voidLocked(g.leased(o)) {
 			continue
 		}
 		inside, most = inside+1, max(most, o.Places)
@@ -147,13 +148,17 @@ func (g *game) tokenLocked(v *visit, name string, token fence.Token) {
 	last := g.last[name]
 	g.last[name] = v
 	if last != nil {
-		if v.kept = v.plain() && last.plain() && v.owner == last.owner && !last.back.IsZero() && !v.asked.Before(last.back); v.kept {
+		sameLease := v.plain() && last.plain() && v.owner == last.owner
+		askedAfterwards := !last.back.IsZero() && !v.asked.Before(last.back)
+		v.kept = sameLease && askedAfterwards
+		if v.kept {
 			g.keeps++
 			if !last.kept {
 				g.turnLocked(v)
 			}
 		}
-		if token <= g.tokens[name] && !g.beginsLateLocked(v) && !g.voidLocked(g.leased(last)) && !g.disorderedLocked() {
+		mayFall := g.beginsLateLocked(v) || g.voidLocked(g.leased(last)) || g.disorderedLocked()
+		if token <= g.tokens[name] && !mayFall {
 			g.wrongLocked("a token does not rise", "%v has %d after %v with %d", v, token, last, g.tokens[name])
 		}
 		if last.Guard != v.Guard && v.asked.Before(last.left) {
