@@ -144,7 +144,7 @@ func (g *game) blocks(v *visit) time.Duration {
 // hitLocked reports whether something went wrong for a Guard since a time, or a little before.
 func (g *game) hitLocked(guard int, since time.Time) bool {
 	return slices.ContainsFunc(g.troubles, func(t *trouble) bool {
-		return t.fault != Dies && (t.whom == guard || t.whom == everyone) && !t.over(since.Add(-lateLimit))
+		return t.fault != Dies && t.hits(guard) && !t.over(since.Add(-lateLimit))
 	}) || g.Guards[guard].odd()
 }
 

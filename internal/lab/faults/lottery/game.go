@@ -78,6 +78,9 @@ const everyone = -1
 // over reports whether t was over by a time.
 func (t *trouble) over(by time.Time) bool { return !t.to.IsZero() && t.to.Before(by) }
 
+// hits reports whether t concerns the Guard with this number.
+func (t *trouble) hits(guard int) bool { return t.whom == guard || t.whom == everyone }
+
 // process is what a Guard lives in.
 type process struct {
 	life context.Context
@@ -96,6 +99,9 @@ var (
 type slow struct{}
 
 const observing = 5 * time.Millisecond
+
+// isObserved reports whether the Guard with this number has the slow observer.
+func isObserved(guard int) bool { return guard%2 == 1 }
 
 func (slow) Begin(ctx context.Context, _ guard.Call) context.Context { return ctx }
 func (slow) Event(context.Context, guard.Event)                      { time.Sleep(observing) }
@@ -116,7 +122,7 @@ func (g *game) play() error {
 			return err
 		}
 		options := s.options()
-		if i%2 == 1 {
+		if isObserved(i) {
 			options = append(options, guard.Observe(slow{}))
 		}
 		g.leases = append(g.leases, newLeases())

@@ -108,7 +108,10 @@ func (g *game) refusedLocked(v *visit) {
 // waitedLocked checks for how long v waited.
 func (g *game) waitedLocked(v *visit, waited time.Duration) {
 	limit, limited := g.patience(v)
-	slack := g.slack(v.asked) + observing   // An observer may be busy at the limit, and then hears of the last holder.
+	slack := g.slack(v.asked)
+	if isObserved(v.Guard) { // Its observer may be busy at the limit, and is then notified of the last holder.
+		slack += observing
+	}
 	if v.Verb == All || v.Verb == OncePer { // it may have to give back what it got first
 		slack += g.releases(v) + 3*observing
 	}
@@ -244,7 +247,11 @@ func (g *game) ownLimit(v *visit) (limit time.Duration, limited bool) {
 		// It waits for the store, and then for a proof of a run. An outage that begins meanwhile gets its own time.
 		outage := min(max(downFor, cmp.Or(v.Wait, s.Wait)), century)
 		limit = outage + downFor
-		if slices.ContainsFunc(g.troubles, func(t *trouble) bool { return t.from.After(v.asked) && t.from.Before(v.back) }) {
+		beginsOutage := func(t *trouble) bool {
+			duringCall := t.from.After(v.asked) && t.from.Before(v.back)
+			return duringCall && t.hits(v.Guard) && !voids[t.fault].keeps
+		}
+		if slices.ContainsFunc(g.troubles, beginsOutage) {
 			limit += outage
 		}
 	case s.NoWait || v.Verb == Try:

@@ -71,3 +71,22 @@ func TestAFaultBeforeACallConcernsItOnlyIfItsLeaseIsOlder(t *testing.T) {
 		assert.Equal(t, ended, g.endedLocked(g.leased(&visit{Call: &Call{Verb: Do}, owner: owner, asked: after})), owner)
 	}
 }
+
+func TestOnlyItsOwnOutageDuringTheCallGivesOncePerMoreTime(t *testing.T) {
+	asked := time.Now()
+	during, before := asked.Add(time.Second), asked.Add(-time.Second)
+	for name, tc := range map[string]struct {
+		trouble trouble
+		want    time.Duration
+	}{
+		"an outage during the call":   {trouble{fault: world.Partition, from: during}, 90 * time.Second},
+		"an outage before the call":   {trouble{fault: world.Partition, from: before}, time.Minute},
+		"the outage of another Guard": {trouble{fault: world.Partition, from: during, whom: 1}, time.Minute},
+		"a fault that is no outage":   {trouble{fault: world.ScriptFlush, from: during}, time.Minute},
+	} {
+		g := partitioned(time.Millisecond)
+		g.troubles = []*trouble{&tc.trouble}
+		limit, _ := g.ownLimit(&visit{Call: &Call{Verb: OncePer}, asked: asked, back: asked.Add(time.Minute)})
+		assert.Equal(t, tc.want, limit, name)
+	}
+}

@@ -42,9 +42,8 @@ func (g *game) stallConnections(ctx context.Context, r *rand.Rand, f world.Fault
 // hit one renewal after the other are a single outage for the lease, however short each of them is.
 func (g *game) pausesLocked(guard int, from, to time.Time, ttl time.Duration) (sum time.Duration) {
 	for _, t := range g.troubles {
-		hits := t.whom == guard || t.whom == everyone
 		overlaps := t.from.Before(to) && !t.over(from)
-		if hits && overlaps && slices.Contains(stalls, t.fault) {
+		if t.hits(guard) && overlaps && slices.Contains(stalls, t.fault) {
 			sum += ttl / 10
 		}
 	}
