@@ -12,17 +12,18 @@ import (
 // lease is lost, even if the network hangs and no answer ever comes. It carries the fencing
 // token: see package fence. fn runs on the caller's goroutine and Do never returns while fn
 // runs. The lock is released when fn returns, panics or calls runtime.Goexit, even if ctx has
-// ended. Panics propagate unchanged. fn's context ends with fn: read a response to its end there,
-// and give what runs on a context of its own. The values of ctx may be read for a moment after Do has
-// returned, so it must not be a context that is used again, as a *gin.Context is: pass that of
-// its request.
+// ended. Panics propagate unchanged.
+//
+// fn's context ends when fn returns. So read a response to its end inside fn, and give a task that goes on
+// afterwards a context from [Detach]. The values of ctx may be read for a moment after Do has returned, so
+// ctx must not be reused, as a *gin.Context is. With gin, pass the context of the request.
 //
 // If the lease was lost while fn ran, Do returns fn's error joined with an [ErrLost]. If fn
 // succeeded and its lease stood, Do returns nil, even if the release could not be confirmed:
 // the work is done, and the lease ends by itself.
 //
-// fn's own errors come back as they are. So an [ErrHeld] may be that of another lock, which fn
-// wanted: the Name in a [*HeldError] tells. [Try] says whether fn ran.
+// fn's own errors are returned unchanged. So an [ErrHeld] or [ErrUnavailable] may come from a lock that fn
+// tried to take, and fn has then run. The Name in a [*HeldError] says which lock was held.
 //
 // If the lock is not acquired fn does not run, and the error matches
 //   - [ErrHeld] when another holds it and the wait is over; when ctx ended it
@@ -84,9 +85,9 @@ func Try(ctx context.Context, n Name, fn func(context.Context) error) (ran bool,
 	return true, c.run(fn)
 }
 
-// Holds reports whether ctx holds n now, by the clock: assert it deep in a call tree, right before
-// a side effect. A name that is to be held alone is not held by those who share it. Once it has
-// returned false for a ctx it never returns true again.
+// Holds reports whether ctx holds the lock n and its lease has not run out. It sends no request, so it is cheap
+// enough to assert just before a side effect. If ctx holds the lock with [Shared] or [AtMost] and n has neither
+// option, Holds returns false. Once it has returned false for a ctx it never returns true again.
 func Holds(ctx context.Context, n Name) bool {
 	if n.check() != nil {
 		return false

@@ -49,8 +49,8 @@ func (n Name) Closed() <-chan struct{} {
 	return n.guard.closed
 }
 
-// ClosedFor returns a channel that is closed once calls with ctx get [ErrClosed], for a verb that waits
-// between its calls. It is that of [Name.Closed] unless ctx belongs to running work, which may go on until
+// ClosedFor returns a channel that is closed once calls with ctx get [ErrClosed], for a function such as job.Run
+// that waits between its calls. It is that of [Name.Closed] unless ctx belongs to running work, which may go on until
 // [Guard.Close] is called or [Guard.Shutdown] ends or runs out of time.
 func (n Name) ClosedFor(ctx context.Context) <-chan struct{} {
 	if n.check() != nil {
@@ -70,10 +70,10 @@ func (g *Guard) describe(name string, at time.Time) Call {
 	return Call{Name: name, Class: g.label, Label: p.label, TTL: p.ttl, At: at, Places: p.places, MaxHold: p.maxHold}
 }
 
-// ReportEnd passes the result of a verb for n on to the work that ctx belongs to, for [Cause]. [Do]
-// does that itself, so only a verb that makes several calls, or may fail before the first, needs it.
-// A nil error says that the work was done, and clears what the verb's calls for n have left. An error that
-// does not come from the locks clears their outages, so a verb that has skipped the work reports [ErrHeld].
+// ReportEnd passes the result of an operation on n to the work that ctx belongs to, for [Cause]. [Do] does that
+// itself. ReportEnd is for a function such as job.RunDue, which makes several calls or may fail before the first.
+// A nil error says that the work was done, and clears the causes that those calls have left. An error that does
+// not come from the locks clears only their outages, so a function that has skipped its work reports [ErrHeld].
 func ReportEnd(ctx context.Context, n Name, err error) {
 	if n.check() != nil {
 		return

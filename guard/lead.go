@@ -12,10 +12,10 @@ var leading = &plan{ownLease: true, ownLabel: true, patient: true, endless: true
 // Lead waits until this process is the leader, and runs fn. Call it on every replica. The
 // context that fn gets ends when leadership is lost; once fn has returned Lead waits for its
 // next term. The next leader starts only after fn has returned, or once the lease is over.
-// Lead waits without limit, whatever n's options say, also while the store is away.
+// Lead waits without limit, whatever n's options say, also while the store is unreachable.
 //
 // Lead ends when fn has returned by itself, and returns what fn returned. So if fn gives up at each
-// error, a server that is away for a moment can leave the fleet without a leader: go on in fn, or
+// error, a short outage of some server can leave the fleet without a leader. Handle such errors in fn, or
 // call Lead again. But if fn fails and the release shows that the lease was lost, Lead takes that for
 // the reason, and waits for its next term.
 //
@@ -25,7 +25,7 @@ var leading = &plan{ownLease: true, ownLabel: true, patient: true, endless: true
 //
 // [Guard.Shutdown] cancels fn's context with the cause ErrClosed, and Lead then returns that, joined
 // with fn's error. A process that ends without Shutdown should call [Guard.Close] after Lead.
-// Otherwise the store takes it for somebody who still waits, for a second.
+// Otherwise a standby's entry stays in the store's queue for a moment, and can delay the next leader.
 func Lead(ctx context.Context, n Name, fn func(context.Context) error) error {
 	if fn == nil {
 		return invalid("Lead: the function is nil")

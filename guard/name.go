@@ -12,7 +12,7 @@ const maxName = 512
 
 // Name is a lock's name, bound to the Guard and the policy it was made with. It
 // is a plain value, safe to copy and to use from many goroutines; make one per
-// call or keep it. A name made of bad parts is reported by the verb that uses
+// call or keep it. A name made of bad parts is reported by the call that uses
 // it, as [ErrInvalid], before any command is sent; so is the zero Name.
 type Name struct {
 	guard *Guard

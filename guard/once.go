@@ -9,46 +9,64 @@ import (
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
-// OncePer runs fn unless it has run in this period already, in any process. It is for work with a
-// schedule: call it on every replica when the work is due, and only then. It returns
+// OncePer runs fn unless it has run in this period already, in any process. Call it on every replica when
+// the work is due, and only then. It returns
 //   - (true, fn's error) if fn ran,
-//   - (false, nil) if a run began within nine tenths of period, or a living process runs it now,
+//   - (false, nil) if a run began within nine tenths of period, or a live process is running it now,
 //   - (false, error) otherwise. Then fn may not have run anywhere.
 //
 // Prefer package job if each due time matters: it repeats a run whose process died, catches up on
 // one that was missed, and follows daylight saving. Prefer OncePer for a cool-down without a calendar,
 // such as one reminder a day for each user, since its record expires by itself.
 //
-// It tries an unreachable store for 30 s, or for [Wait] if that is longer, and waits out a restart
-// grace. If the name is taken and no run is recorded, as when a replica died at the moment of its
-// start, it goes on asking for up to a minute and then returns an [ErrHeld].
+// Set period to the shortest time between two scheduled runs: 24 hours for daily work, 28 days for monthly
+// work. It can be 100 ms to 366 days. Give the Guard a TTL below the period, and do not use n for anything else.
 //
-// Every run uses up the period, however it ends: success, an error, a panic, a lost lease, the
-// end of the process. If a run takes longer than the period, the next one starts only after it
-// has ended. Set period to the shortest time between two scheduled runs: 24 hours for daily work,
-// 28 days for monthly work. 100 ms to 366 days.
+// # The cool-down
 //
-// A changed period applies at once, to the last run that is still recorded. But a shorter one does not
-// end the lease of a run without an outcome, which may be cut off and still working: calls return
-// [ErrHeld] until its cool-down is over or somebody takes its lock away. While replicas use different
-// periods, the shortest applies: once a call with it has found the job due, any replica may be the one that runs it.
+// Every run uses up the period, even if it fails, panics, loses its lease or dies with its process. The name
+// then stays taken for nine tenths of a period from the start, since schedules and clocks are not exact. So if a
+// run starts late by more than a tenth, the next one is skipped, and a caller that asks all the time gets more
+// than one run per period. [Remember] keeps a result for an exact time. If the store loses its data, fn may run a
+// second time.
 //
-// The cool-down is nine tenths of a period from the last start, since schedules and clocks are not
-// exact. So somebody who calls it all the time has more than one run per period: use [Remember],
-// which keeps a result for exactly as long as it is told. If a run starts late by more than a
-// tenth, the next one is left out. The name is reserved for the whole cool-down before fn is called,
-// so an outage of the store does not cancel fn during that time. With restart grace, and so on a
-// redlock, that holds for outages up to redisstore.MaxTTL.
+// Runs do not overlap. A call during a run that has outlasted its cool-down is skipped, after up to 5 s in which it
+// checks that the run is alive. That can take twice as long on a slow link, or if the clocks differ. Two heartbeats
+// that a partition has delayed can make a run that has just ended seem alive.
 //
-// The last 20 runs are saved beside the lock for two periods and an hour, with holder, outcome and
-// the first 256 bytes of fn's error. Before the release OncePer waits for the outcome to be saved,
-// for the longest of 2 s, [ReleaseWithin] and three round trips, or for up to 30 s if the start
-// could not be saved either. On a store that is no [Saver] a
-// run is inferred from its lease.
+// To run failed work again before the next period, end the cool-down with [Break] or "holdfast unlock". OncePer
+// recognizes that by finding the name free before the recorded end of the cool-down. If that end passes before a
+// call has read the history, the call may still be skipped.
 //
-// To run failed work again before the next period, take its lock away: holdfast unlock, or
-// [Inspector]. Do not use n for anything else: others wait for the cool-down. Give the Guard a TTL
-// below the period. If the store loses its data fn may run a second time.
+// # Outages
+//
+// OncePer tries an unreachable store for 30 s, or for [Wait] if that is longer. It waits for a restart grace
+// for up to one period more.
+//
+// If the name is taken and no run is recorded, as when a replica died just before it began, OncePer goes on
+// asking for up to a minute, or longer with a Wait above 30 s. It then returns an [ErrHeld].
+//
+// The name is reserved for the whole cool-down before fn is called, so an outage does not cancel fn during that
+// time. With restart grace, and so on a Redlock, an outage that is longer than redisstore.MaxTTL does cancel it.
+//
+// # A changed period
+//
+// A new period counts from the last recorded run. But a shorter one does not end the lease of a run without an
+// outcome, which may be cut off and still working. Calls return ErrHeld until the old cool-down is over or is broken.
+// While replicas use different periods, the shortest applies: once a call with it has found the work due, any replica
+// may be the one that runs it. Where several clocks measure a cool-down, as on a Redlock, they may disagree about its
+// end. After a change to a longer period, a call at that moment can mistake the expiry for a Break and run early.
+//
+// # The history
+//
+// The last 20 runs are saved beside the lock for two periods and an hour, with holder, outcome and the first 256 bytes
+// of fn's error. Before the release OncePer waits for the outcome to be saved, for the longest of 2 s, [ReleaseWithin]
+// and three round trips, or for up to 30 s if the start could not be saved either.
+//
+// If the store is no [Saver], or the rights to saved values are missing, OncePer keeps no history. It then assumes that
+// whoever has reserved the cool-down has begun the run, so a replica that is cut off between the two makes the others
+// skip that period. Give all replicas the same rights: one that cannot read the history which the others keep waits
+// for the end of their run, and returns ErrHeld after 30 to 60 s.
 func OncePer(ctx context.Context, n Name, period time.Duration, fn func(context.Context) error) (ran bool, err error) {
 	if fn == nil {
 		return false, invalid("OncePer: the function is nil")

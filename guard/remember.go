@@ -17,16 +17,20 @@ import (
 // An error of fn is not cached: the next caller runs fn itself. If the process that runs fn dies,
 // the next caller runs it after one TTL, so fn may run twice.
 //
-// If the store does not accept the value, Remember renews the lease and tries again for 30 s, or
-// until ctx ends. If that fails, or the lease is lost, the value comes with an [ErrLost]: others
+// If the store does not accept the value, Remember renews the lease and tries again for 30 s, for keep if that
+// is shorter, or until ctx ends. If that fails, or the lease is lost, the value comes with an [ErrLost]: others
 // may run fn again and get another one. So does a value that fn returns after [Guard.Shutdown] has cancelled it.
 //
 // Values are cached as JSON of at most 64 KiB, readable for everybody who can read the store. The
-// first caller, too, gets what JSON makes of the value. A value cannot be cached if it is larger,
-// or if JSON would corrupt it: invalid UTF-8 in a string, a struct without exported fields, or a
-// large integer in an interface. The first caller then gets it unchanged, and the others get an
-// [ErrInvalid] that says why, until the time is over. So do callers that want another type; a
-// struct may gain or lose some fields. To drop a result early use holdfast unlock, or [Inspector].
+// first caller, too, gets what JSON makes of the value, so unexported fields are zero for all callers.
+//
+// A value cannot be cached if it is larger,
+// or if JSON would corrupt it: invalid UTF-8 in a string, a struct without exported fields at any
+// depth (such as a *time.Location), a field that embedding hides from encoding/json, or a large integer
+// in an interface. The first caller then gets it unchanged, and the others get an [ErrInvalid] that
+// says why, until the time is over. So do callers that want another type, but a struct may gain or lose
+// fields as long as it shares one with the stored object. A caller that asks for any gets numbers as
+// float64. To drop a result early, use [Break] or "holdfast unlock".
 //
 // If ctx ends, so does fn's context. In an HTTP handler use context.WithoutCancel, or a client that
 // hangs up cancels fn half-way. A call with a wait limit may get an [ErrHeld] while another

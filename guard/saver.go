@@ -69,4 +69,4 @@ func (v Version) Compare(w Version) int {
 
 // VersionTTL is how long a [Saver] remembers the version of a value that is gone. TCP retransmits
 // a request for about that long.
-const VersionTTL = lateFor
+const VersionTTL = 15 * time.Minute

@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	undoers    = 16               // at a time, while the store answers; one finds out when it does again
-	undoMost   = 10_000           // leases in the list; others end by themselves
-	undoAnswer = time.Second      // without an answer the request is repeated
-	undoClosed = 2 * time.Second  // After Close a silent store is given this long.
-	lateFor    = 15 * time.Minute // a kernel sends what a dead link swallowed again for about so long
+	undoers    = 16              // at a time, while the store answers; one finds out when it does again
+	undoMost   = 10_000          // leases in the list; others end by themselves
+	undoAnswer = time.Second     // without an answer the request is repeated
+	undoClosed = 2 * time.Second // After Close a silent store is given this long.
+	lateFor    = VersionTTL      // TCP retransmits a request for about this long.
 )
 
 // undo is a lease that the store may have and that nobody wants: its release was

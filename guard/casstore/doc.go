@@ -8,7 +8,7 @@
 // version is unchanged. So exclusion rests on two things that the Store cannot verify at run time: the
 // server's versions and its clock. Test both with guardtest.Backend.
 //
-// The manual has [a complete backend].
+// The manual says how to [write a backend], and has a complete one to start from.
 //
 // # Limits
 //
@@ -20,5 +20,5 @@
 // tries only one call a second until one returns. guard.Try allows 1 s, in which a new name needs six calls,
 // so use guard.Wait on a slower link.
 //
-// [a complete backend]: https://github.com/holdfast-go/holdfast/blob/main/docs/writing-a-store.md
+// [write a backend]: https://github.com/holdfast-go/holdfast/blob/main/docs/writing-a-store.md
 package casstore

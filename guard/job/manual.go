@@ -13,7 +13,8 @@ import (
 // RunNow calls fn under the job's lock, with the present time in UTC as due, and returns its error.
 // Like [guard.Do], it waits for a run in progress, and reports a lost lock even if fn has succeeded.
 // The run is recorded as manual and is never repeated. It replaces no scheduled run: one that comes
-// due meanwhile begins afterwards. To run a failed due time again, use [Repeat].
+// due meanwhile begins afterwards. Its outcome becomes the job's state, even if the last due time has failed.
+// To run a failed due time again, use [Repeat].
 func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due time.Time) error) error {
 	return runByHand(ctx, n, fn, false, func(_ *replica, d *decision) error {
 		if d.record.blank && d.record.Format == 0 {
@@ -34,6 +35,8 @@ func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due 
 //
 // It returns [guard.ErrInvalid] without calling fn if there is nothing to select, or if due is no
 // due time of the job or is still to be taken by a replica. Otherwise it returns as [RunNow] does.
+// Once a due time has left the history, Repeat recognizes it only if it belongs to a [Cron] or [Every]
+// schedule that is still in use.
 func Repeat(ctx context.Context, n guard.Name, due time.Time, fn func(ctx context.Context, due time.Time) error) error {
 	return runByHand(ctx, n, fn, true, func(r *replica, d *decision) error {
 		if d.record.blank {

@@ -15,6 +15,39 @@
 // lock_wait_timeout and innodb_lock_wait_timeout to 4 s. At the server's limit of connections the store
 // shares those that it has.
 //
+// # Many processes on one name
+//
+// The writes to a name take turns, so waiters avoid them. A waiter writes to join the queue, and after that only when
+// its position is about to end. The first waiter polls every 1 to 100 ms, and those further back less often. If more
+// than 16 processes compete, or writes queue for over 150 ms, a process that has lost a write pauses for up to 10 s
+// before it tries to join again. It goes on polling meanwhile, and takes the lock if nobody else wants it.
+//
+// A Try or a short wait gets guard.ErrHeld once a read has shown the holder, even if the row is too busy for its write.
+// A wait that ends during a pause also gets it while other processes are racing for the free name.
+//
+// # Limits
+//
+// The manual has the limits for the TTL and for the number of competing processes. These apply too:
+//
+//   - 64 processes can queue for one name; the goroutines of a Guard share one position. Others retry with their
+//     back-off, in no order, so one of them may be passed again and again.
+//   - 16 processes can join the queue at the same moment. Others join after their pause, and later arrivals may pass them.
+//   - Processes that ask at the same moment each send a write, and the holder's requests wait behind those. Unless the
+//     TTL lasts for five commits for each of them, the first holder can lose its lease, and its release can end with
+//     guard.ErrUnavailable.
+//   - A killed waiter keeps its turn for 300 ms and a few round trips. Many that are killed together hold up the name
+//     for up to a TTL and 2 s.
+//   - A name can have 1,000 shared holders, and others wait. Each write carries all of them, so with hundreds, raise the TTL.
+//   - A request that finds the name free has to write, which takes about seven round trips on a busy name, and more if
+//     over 16 compete. A Try or a shorter wait then returns guard.ErrUnavailable if it has seen no holder. So may a wait
+//     of under 250 ms behind another call of its Guard.
+//   - A waiter that gives up costs two writes, and so does a shared lock. A Try that finds the name free costs one. If a
+//     crowd asks for more than the server can commit, few calls get the lock.
+//   - A process can hold about two names for each round trip that fits into the TTL, since its renewals share 16
+//     connections. Beyond that, new locks are refused with guard.ErrUnavailable.
+//   - One connection that the network has silently dropped can fail a call that does not wait, such as Try, with
+//     guard.ErrUnavailable.
+//
 // # Errors
 //
 // A wrong database, password or parameter fails the first call at once, and with [Open] a wrong certificate.

@@ -23,6 +23,16 @@
 // They are as durable as grants, and are loaded from a writable primary only. Later writes delete
 // expired rows.
 //
+// # Limits
+//
+//   - A release without a cool-down does not wait for the disk. If a crash loses it, the name stays taken until its
+//     lease expires.
+//   - One connection that the network has silently dropped can fail a call that does not wait, such as guard.Try, with
+//     guard.ErrUnavailable.
+//   - If pg_cancel_backend interrupts the wait for a synchronous standby, PostgreSQL reports success although the standby
+//     may lack the write. The store therefore repeats a replicated grant, renewal or save that took 200 ms or more. That
+//     does not cover an earlier cancel, two in a row, or the release that starts a cool-down.
+//
 // # Errors
 //
 //   - A refused login, an unknown database and a missing right to connect are permanent at once if no

@@ -35,6 +35,10 @@ const (
 // until the old primary has come back as a replica. A lock outlasts such a pause if its TTL is
 // more than twice as long.
 //
+// A store completes roughly a hundred grants per round trip to the replicas. Keep the TTL above three times that
+// round trip. A release without a cool-down waits for no replica, so if a failover loses it, the name stays taken
+// until its lease expires.
+//
 // The client must be a *redis.Client, Sentinel's included, or a *redis.ClusterClient. On a Cluster
 // the store then uses the clients of the nodes, so add hooks with OnNewNode.
 //

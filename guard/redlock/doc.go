@@ -35,6 +35,16 @@
 //   - A node that gets an acquire more than 5 ms later than the majority grants a higher token, which the first renewal
 //     repairs. If another node fails before that, Inspect may find no majority for the holder.
 //
+// So if a process takes a name again within one round trip to a distant node, the holder's first Load takes six round
+// trips instead of three.
+//
+// # Slow links and failed nodes
+//
+// With one node down, a lock can take two round trips to the farthest node of the majority. [guard.Try] and
+// httpguard.Idempotent allow a second for that. So they can fail with round trips of 500 ms, from about 350 ms under
+// load, and sooner while connections are being opened. A wrong password is a permanent error only once it is so on a
+// majority.
+//
 // # The queue
 //
 // A refused waiter joins the queues of all nodes with one time of arrival, and asks again when a majority
@@ -73,7 +83,8 @@
 //   - A result is returned only if a majority of all nodes answers with it. If fewer do, and the
 //     name cannot be granted without the unreachable nodes, only these can tell a valid result from
 //     one that was dropped or never confirmed. Remember then returns [guard.ErrUnavailable] without
-//     running its function, until they are back or the result has expired.
+//     running its function, until they are back or the result has expired. To accept a second run instead,
+//     run "holdfast unlock" on the node that has the result.
 //   - A saved value survives as long as one node that has it answers each read in time. If all
 //     that have it are empty or unreachable, a read returns an older value or none.
 //   - A cool-down or a result survives as long as a majority has it. Nodes of redisstore and

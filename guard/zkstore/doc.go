@@ -19,6 +19,28 @@
 // deleted once it has been idle for ten minutes. A cool-down or a saved value can end early or late by as
 // much as the members' clocks differ.
 //
+// # Limits
+//
+//   - The watch of a waiter that gave up stays until the node next changes, because the client cannot cancel it.
+//   - Each name of the last ten minutes has two nodes. A list or a clean-up fetches all names at once, at 44 bytes each,
+//     and other requests wait for that. Beyond 23,000 names, zkCli.sh needs a larger jute.maxbuffer.
+//   - A list that exceeds zk.WithMaxBufferSize breaks the connection, so the process deletes no idle nodes. Until the limit
+//     is raised, the clean-up tries less and less often, down to once an hour, and Diagnose warns.
+//   - ZooKeeper forces an election after 2³² transactions, which takes 50 days at 1,000 writes a second.
+//
+// # Changing the password
+//
+// An ACL contains a hash of the password, so a new password is a new identity. Changing it needs the admin right on
+// every node, which zk.PermAll includes. With one user and zk.AuthACL(zk.PermAll):
+//
+//  1. Have every process call AddAuth with both passwords, so that new nodes are given to both.
+//  2. In zkCli.sh, log in with both and run "setAcl -R /holdfast auth::cdrwa". Repeat it if a node changes under it.
+//  3. Restart the processes with only the new password, since a connection cannot drop one. Then repeat step 2 with
+//     only the new one.
+//
+// With zk.DigestACL, first add the new identity to the ACL of all processes. Then run "setAcl -R" with the whole list,
+// and only then log in as the new identity. Remove the old identity in the same order.
+//
 // # Errors
 //
 // AddAuth accepts any password, so a wrong one shows as a missing right. That, a missing root and a closed

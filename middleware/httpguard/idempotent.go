@@ -31,6 +31,8 @@ var (
 //
 // caller names the authenticated sender, so that nobody reads another's response. GET, HEAD,
 // OPTIONS and TRACE pass through, and so does a request for which caller returns [ErrSkip].
+// A key has 1 to 255 printable ASCII characters, and "abc" in quotes is the same as abc. Without quotes it cannot
+// contain a comma or a quote. A repeat must have the same body byte for byte, except for a multipart boundary.
 // The middleware's own responses are:
 //
 //	400  the key is missing or malformed, or the caller is empty
@@ -42,10 +44,10 @@ var (
 //	503  the store is unreachable, and this request was not processed     Retry-After
 //
 // Every status that the handler chose is replayed, including 5xx, because a failed handler may have
-// done part of its work. The exceptions declare that it did nothing, and free the key: 409, 429 or
-// 503 with Retry-After, 307 and 308, and what [FreeKeyIf] adds. A handler that chooses no status has
+// done part of its work. The exceptions declare that it did nothing, and free the key: a 409, 429 or
+// 503 that has a Retry-After header, a 307 or 308, and what [FreeKeyIf] adds. A handler that chooses no status has
 // answered 200. An unfinished response, as the package comment defines it, is not stored: this request and
-// all repeats get the 500 until [FreeKey] is called.
+// all repeats get the 500 until [FreeKey] is called or keep is over.
 //
 // Neither a client that hangs up nor an outage of the store cancels the handler. Its context keeps
 // the request's values and deadline, and ends if an outer lock is lost or guard.Guard.Shutdown runs
@@ -53,6 +55,10 @@ var (
 // even after Flush, and the connection cannot be hijacked. The response waits up to 2 s to be
 // stored; after that, storing goes on in the background for a minute, and Shutdown waits for it. Write
 // returns no error when the client has left, so a handler must not stream without end.
+//
+// The handler gets no fencing token from Idempotent. If the store fails just as a key is claimed, repeats may get the
+// 500 although the handler never ran. A response that is stored in the background is replayed from then on, even to
+// a client that has had the 500, but guard.Guard.Close does not wait for that and may cut it short.
 //
 // The store must be a guard.Saver, and locks must not have guard.AtMost or guard.Shared. Otherwise
 // requests get 500 and the handler does not run. [Respond] applies; [MaxWait] does not, since no

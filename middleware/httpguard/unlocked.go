@@ -15,7 +15,8 @@ import (
 // gets no fencing token, and may run beside any number of others, including one that holds the lock.
 //
 // The handler runs only if err matches guard.ErrUnavailable and not guard.ErrLost, the request's context has not
-// ended, and the handler has not run yet. Otherwise, and under [Idempotent] or [Track], ServeUnlocked calls [Error].
+// ended, and the handler has not run yet. Otherwise ServeUnlocked calls [Error], as it does in the Respond function
+// of [Idempotent] or [Track].
 //
 // Unlike a direct call of the handler, it keeps the other rules of New. A shutdown waits for the handler, Error
 // does not claim that the request was not processed, and an unfinished response is replaced. For that the

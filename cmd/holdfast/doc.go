@@ -1,0 +1,63 @@
+// Command holdfast runs commands under a distributed lock, shows who
+// holds which lock, and what such a lock is for.
+//
+//	holdfast run --store redis://localhost:6379 import -- ./import.sh
+//	holdfast ls
+//	holdfast demo
+//
+// "holdfast help COMMAND" lists all flags and exit codes, and the [manual] has the usual setups. This comment has
+// the details that few users need.
+//
+// # Connections
+//
+// On PostgreSQL, the URL parameters pool_*, keepalives*, client_encoding=auto, sslcompression, gsslib,
+// fallback_application_name, load_balance_hosts and a gssencmode other than require have no effect. The PG* variables
+// apply, with a warning for those that can select another database. Those that pgx cannot enforce, such as PGSSLCRL and
+// PGREQUIRESSL, are ignored with a warning, and so are REDISCLI_AUTH and MYSQL_PWD. Unless the URL sets
+// default_query_exec_mode, the command prepares no statements, so it works behind PgBouncer.
+//
+// Connecting may take 5 s before a shorter --wait begins. The password of the Sentinels is read only once if the URL has
+// client_name.
+//
+// When a message advises a command, that command repeats the flags of the store, with the word PASSWORD in place of a
+// password. If the store came from the environment, run it with the same variables.
+//
+// # Input
+//
+//   - Durations are written as 90s, "5 min", 1.5d or 2w. A day has 24 hours. Only --wait takes a bare number, as seconds.
+//     For run, a --timeout without a unit means --wait, as in flock.
+//   - White space, a byte order mark and one pair of quotes around a value or a file's password are removed. To keep them,
+//     add a pair of quotes.
+//   - Names, prefixes and labels are never trimmed, since that could select another lock. In a name or pattern, %XX stands
+//     for any byte: %25 for a percent sign, %2F for a slash within a part, and %2A for a literal star.
+//   - If you type user:password@host in place of a name, it is stored with the lock.
+//
+// # JSON
+//
+// With --json, ls, show, watch and unlock print one object per line. Its field last_run describes a run of OncePer
+// (state, holder, began, ended and error), and job is a job.Info. Both can be null.
+//
+// # Signals
+//
+// TERM, INT and QUIT reach the child and all its descendants, but not a process that they start afterwards, such as a
+// clean-up. A run whose background work ends by such a signal counts as interrupted. HUP, USR1 and USR2 go to the child,
+// or to all descendants if they were sent to the process group.
+//
+// With --signal-child-only, holdfast sends TERM, INT and QUIT to the child alone. Whatever is left half a second after the
+// child's end gets TERM, and the run counts as interrupted if that kills a process. So a script should wait for its
+// children, and end its helpers. A lost lease and --timeout still reach all processes. The flag cannot hold back a signal
+// that others send: Ctrl-C reaches the whole process group, and an outer holdfast without the flag signals all its
+// descendants. Under systemd, set KillMode=mixed.
+//
+// Two cat processes run beside the child. They let holdfast recognize a signal to the whole process group, such as Ctrl-C,
+// so that it does not send the signal again. That has these limits:
+//
+//   - It needs cat in PATH, and works only until the child has ended. Otherwise the signal arrives twice.
+//   - If a signal to holdfast alone follows one to the group within milliseconds, holdfast assumes that the group has
+//     received it too.
+//   - If you signal holdfast and each of its children, their descendants get nothing.
+//   - After a signal to the group, a clean-up that leaves the group at once, as the programs timeout and setsid do, can get
+//     the signal too. holdfast cannot tell it from a process that the signal has missed. --signal-child-only spares it.
+//
+// [manual]: https://github.com/holdfast-go/holdfast/blob/main/docs/command.md
+package main
