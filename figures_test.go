@@ -2,6 +2,7 @@ package holdfast_test
 
 import (
 	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -82,16 +83,57 @@ func best(figures []string, unit string) string {
 	return slices.MinFunc(figures, func(a, b string) int { return cmp.Compare(cost(a), cost(b)) })
 }
 
-func TestPerformanceQuotesEveryComparisonWithAnotherLibrary(t *testing.T) {
+func TestPerformanceQuotesWhatALockCosts(t *testing.T) {
 	pages := readPages(t)
-	var want, got [][]string
-	for _, row := range tableAfter(t, pages["docs/results/benchmark.md"], "## Comparison")[1:] {
-		if peer := row[2]; peer != "–" && !strings.HasPrefix(peer, "autopipeline") { // That is a bare client, not a library.
-			want = append(want, row[3:6])
+	sources := []struct{ workload, shape, contestant, column string }{
+		{"W1", "1 goroutine,", "holdfast", "µs/pair"},
+		{"W9", "Ever new names, round trip 2ms,", "holdfast", "µs/lock"},
+		{"W6", "Healthy", "holdfast-quorum", "pair p50 µs"},
+		{"W7", "1 goroutine:", "holdfast-pg", "p50 µs"},
+		{"W8", "1 goroutine:", "holdfast-etcd", "p50 µs"},
+		{"W10", "1 goroutine:", "holdfast-mysql", "p50 µs"},
+	}
+	quoted := tableAfter(t, pages["docs/performance.md"], "## What a lock costs")[1:]
+	require.Len(t, quoted, len(sources))
+	for i, source := range sources {
+		results := tableAfter(t, pages["docs/results/benchmark.md"], "## "+source.workload+":", "\n"+source.shape)
+		row := slices.IndexFunc(results, func(row []string) bool { return row[0] == source.contestant })
+		require.Positive(t, row, source)
+		column := slices.Index(results[0], source.column)
+		require.Positive(t, column, source)
+		assert.Equal(t, results[row][column], strings.ReplaceAll(quoted[i][1], ",", ""), quoted[i][0])
+	}
+}
+
+// The page once quoted only the newest Redis, on which holdfast does better.
+func TestPerformanceQuotesTheWorstRateOfFreeLocksOnAnyRedis(t *testing.T) {
+	pages := readPages(t)
+	comparison := tableAfter(t, pages["docs/results/benchmark.md"], "## Comparison")
+	var ratios []float64
+	for _, row := range comparison[1:] {
+		if !strings.HasSuffix(row[0], "names, pairs/s, × the best peer") {
+			continue
+		}
+		for column, title := range comparison[0] {
+			if strings.HasPrefix(title, "result") {
+				ratio, err := strconv.ParseFloat(row[column], 64)
+				require.NoError(t, err, row)
+				ratios = append(ratios, ratio)
+			}
 		}
 	}
-	for _, row := range tableAfter(t, pages["docs/performance.md"])[1:] {
-		got = append(got, row[2:])
+	require.NotEmpty(t, ratios)
+	assert.Contains(t, pages["docs/performance.md"], fmt.Sprintf("falls to %.2f of", slices.Min(ratios)))
+}
+
+func TestTheManualLeavesTheProjectsGoalsToTheResults(t *testing.T) {
+	goal := regexp.MustCompile(`(?i).*\bgoals?\b.*`)
+	pages := readPages(t)
+	require.Regexp(t, goal, pages["docs/results/benchmark.md"])
+	for page, text := range pages {
+		isManual := page == "README.md" || strings.HasPrefix(page, "docs/")
+		if isManual && !strings.HasPrefix(page, "docs/results/") {
+			assert.Empty(t, goal.FindAllString(text, -1), page)
+		}
 	}
-	assert.Equal(t, want, got)
 }

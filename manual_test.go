@@ -29,16 +29,6 @@ func TestOnlyUpgradingAndTheChangelogNameCommits(t *testing.T) {
 	}
 }
 
-// A test of package redisstore runs the rule of its documentation on a server.
-func TestTheRedisPageHasTheTestedACL(t *testing.T) {
-	source, err := os.ReadFile("guard/redisstore/doc.go")
-	require.NoError(t, err)
-	tested := regexp.MustCompile(`(?s)~lock:\*.*?\n//\n`).FindString(string(source))
-	shown := regexp.MustCompile("~lock:\\*[^`]*").FindString(readPages(t)["docs/stores/redis.md"])
-	require.NotEmpty(t, shown)
-	assert.Equal(t, strings.Fields(strings.ReplaceAll(tested, "//", "")), strings.Fields(shown))
-}
-
 // Readers can skip what is not meant for them only if the overview sorts every name.
 func TestTheOverviewOfGuardListsEveryFunctionAndType(t *testing.T) {
 	overview, err := os.ReadFile("guard/doc.go")

@@ -114,14 +114,13 @@ func TestRestartGraceWorksWithoutInfoInScripts(t *testing.T) {
 	}
 }
 
-// rightsFor returns the documented rights, with those that the package comment adds for a setup.
+// rightsFor returns the documented rights, with those that the manual's table adds for a setup.
 func rightsFor(t *testing.T, setup string) []string {
 	t.Helper()
-	text, err := os.ReadFile("doc.go")
-	require.NoError(t, err)
-	more := regexp.MustCompile(setup + `: +(\+.*)`).FindSubmatch(text)
-	require.NotNil(t, more)
-	return append(documentedRights(t, ""), strings.Fields(string(more[1]))...)
+	row := regexp.MustCompile(setup + " \\| `([^`]+)`").FindStringSubmatch(redisPage(t))
+	require.NotNil(t, row)
+	more := strings.ReplaceAll(row[1], `\|`, "|") // A table of Markdown needs this escape.
+	return append(documentedRights(t, ""), strings.Fields(more)...)
 }
 
 func TestTheDocumentedRightsCoverAnotherDatabase(t *testing.T) {

@@ -26,11 +26,15 @@ func fenceInvoice(ctx context.Context, tx pgx.Tx, id int) error {
 	if err != nil {
 		return err
 	}
-	tag, err := tx.Exec(ctx, "UPDATE invoices SET token = $1 WHERE id = $2 AND token <= $1", int64(grant.Token), id)
-	if err == nil && tag.RowsAffected() == 0 {
-		return fence.ErrStale // A later holder was here, or the row does not exist.
+	var highest fence.Token
+	row := tx.QueryRow(ctx, "UPDATE invoices SET token = GREATEST(token, $1) WHERE id = $2 RETURNING token", int64(grant.Token), id)
+	if err := row.Scan(&highest); err != nil {
+		return err
 	}
-	return err
+	if highest > grant.Token { // Report passes the refusal on to the Guard and its observers.
+		return fence.Report(ctx, &fence.StaleError{Name: grant.Name, Presented: grant.Token, Seen: highest})
+	}
+	return nil
 }
 
 func TestALockFreedBySQLIsFencedOffInPgx(t *testing.T) {
@@ -71,4 +75,9 @@ func TestALockFreedBySQLIsFencedOffInPgx(t *testing.T) {
 	defer second.Release()
 	assert.NoError(t, write(second))
 	assert.ErrorIs(t, write(first), fence.ErrStale)
+	assert.ErrorIs(t, guard.Cause(first.Context()), fence.ErrStale, "the Guard has not learned of the refusal")
+
+	// A missing row must not pass for a stale token, after which a job would be repeated.
+	err = pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return fenceInvoice(second.Context(), tx, 43) })
+	assert.ErrorIs(t, err, pgx.ErrNoRows)
 }
