@@ -16,8 +16,9 @@
 // PGREQUIRESSL, are ignored with a warning, and so are REDISCLI_AUTH and MYSQL_PWD. Unless the URL sets
 // default_query_exec_mode, the command prepares no statements, so it works behind PgBouncer.
 //
-// Connecting may take 5 s before a shorter --wait begins. The password of the Sentinels is read only once if the URL has
-// client_name.
+// Connecting may take 5 s before a shorter --wait begins. With --no-wait, one connection to an SQL store that the
+// network has silently dropped gives the exit code 69. Certificates are read only once, and so is the password of the
+// Sentinels if the URL has client_name.
 //
 // When a message advises a command, that command repeats the flags of the store, with the word PASSWORD in place of a
 // password. If the store came from the environment, run it with the same variables.
@@ -43,6 +44,9 @@
 // clean-up. A run whose background work ends by such a signal counts as interrupted. HUP, USR1 and USR2 go to the child,
 // or to all descendants if they were sent to the process group.
 //
+// If a signal comes after the child has exited with 0, the run counts as interrupted if a process that was left behind
+// fails then or has failed in the second before, even if that is only the child of a worker that stops cleanly.
+//
 // With --signal-child-only, holdfast sends TERM, INT and QUIT to the child alone. Whatever is left half a second after the
 // child's end gets TERM, and the run counts as interrupted if that kills a process. So a script should wait for its
 // children, and end its helpers. A lost lease and --timeout still reach all processes. The flag cannot hold back a signal
@@ -58,6 +62,17 @@
 //   - If you signal holdfast and each of its children, their descendants get nothing.
 //   - After a signal to the group, a clean-up that leaves the group at once, as the programs timeout and setsid do, can get
 //     the signal too. holdfast cannot tell it from a process that the signal has missed. --signal-child-only spares it.
+//
+// # Time limits and jobs
+//
+//   - If TERM, INT or QUIT reaches "holdfast job" while --timeout is ending its child, the attempt counts as interrupted
+//     instead of failed, so it can be repeated.
+//   - The KILL of --timeout also hits an inner holdfast that is still waiting for its own child, whose lock then stays
+//     taken for up to its --ttl.
+//   - "jobs --check" goes by the last run and --require-success by the newest due time, so they can disagree after
+//     "job --now", and for a new job that has not run yet.
+//   - "job --repeat" does not work on a name that only "holdfast once" has used: it prints a chain of errors and exits
+//     with 75 during the cool-down, and exits with 64 afterwards.
 //
 // [manual]: https://github.com/holdfast-go/holdfast/blob/main/docs/command.md
 package main

@@ -15,6 +15,11 @@
 // The store deletes keys that have been idle for ten minutes, up to 12 at a time. A process looks at up to
 // 1,024 items of the list when it creates its first key, and then at four more for each. If such a list fails,
 // the clean-up pauses for 30 s, and twice as long after each further failure, up to an hour.
+// These lists can delay the renewals of very short leases when many processes start together, and short-lived
+// processes never get beyond the first 1,024 items.
+//
+// If the client library sends a release twice and the next holder writes between the two copies, the call returns
+// guard.ErrLost although its lease had stood.
 //
 // A call of the backend that ignores its context is left behind. After 1,024 of those in a row, the store
 // tries only one call a second until one returns. guard.Try allows 1 s, in which a new name needs six calls,

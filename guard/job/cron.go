@@ -21,8 +21,10 @@ const cronExample = `"30 2 * * mon-fri"`
 // that has it twice, and at 03:00 on the night that skips it. A schedule for every hour follows
 // real time: it is due in both of the repeated hours.
 //
-// The cron of Linux combines the day fields differently in a few lines, such as "0 3 */2 * 1". Those
-// keep the meaning above, and Cron logs a warning with both readings to slog.Default.
+// The cron of Linux demands both day fields if one of them begins with a star. So it runs "0 3 1-7 * */7" on the
+// first Sunday of the month, whereas here that means days 1 to 7 and every Sunday. Cron logs a warning with both
+// readings to slog.Default, unless the line is written without a star, as in "0-6/7". For the meaning of Linux,
+// schedule days 1 to 7 and check the weekday of the due time in the function.
 func Cron(expr string, zone *time.Location) (Schedule, error) {
 	s, err := parseCron(expr, zone)
 	if c, ok := s.(crontab); ok {

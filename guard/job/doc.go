@@ -30,9 +30,13 @@
 // takes over until the next due time. A deadline of the context is not an orderly stop, so it counts as an
 // interruption.
 //
+// A repeat cannot finish work that an inner guard.OncePer or httpguard.Idempotent had begun, since these never run
+// twice.
+//
 // While a due time waits behind an earlier run, replicas try the lock more often as the next due time comes
 // closer, down to every 250 ms. If the lock is still held at the last try, the one that waited is [Missed].
 //
+// A runner tries to save the outcome until its lease ends, and after that another replica may repeat the run.
 // If the answer to the save of an outcome is lost, [Run] reports the outcome to observers once it finds it
 // in the record. [RunDue], [Repeat] and [RunNow] return an error instead.
 //
@@ -72,6 +76,10 @@
 // begun since its last read. The replica records those as [Unknown] and runs the newest of them, or none under
 // [AtMostOnce]. It remembers only its own schedule, so the due times of another one stay unrecorded unless
 // that still has a replica.
+//
+// If one replica records a due time as Unknown and another then writes back its outcome, the history has both entries.
+// If the record is lost after a run has succeeded, a replica that last saw that run in progress can take it for
+// interrupted, and repeats it or, under AtMostOnce, reports it as abandoned.
 //
 // A pause that was written back may already be over. The job stays paused, but its state is Unknown and its
 // due times are Missed until [Pause] or [Resume] is called again. A call of either that no replica has read

@@ -25,6 +25,9 @@ const maxEarly = 10 * time.Second
 // repeats an interrupted run before a newer one, so it may call fn twice. guard.Guard.Shutdown ends
 // these waits, unless ctx is that of running work.
 //
+// A call with a new schedule that finds another replica's run in progress does not record that schedule, so its due
+// times during that run get no entry in the history, and only the newest of them can still run.
+//
 // Nothing is due after a run that has failed for good. To get an error then, pass [RequireSuccess].
 func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) (ran bool, err error) {
 	defer func() {

@@ -22,6 +22,8 @@ type options struct {
 
 // AtMostOnce does not begin a due time twice, as long as the store keeps the job's record. An interrupted
 // run is recorded as dead and stays unfinished. AtMostOnce cannot be combined with [Retry] or [MaxInterruptions].
+// If a very short guard.MaxHold ends while the start is being saved, the due time can be recorded as dead although
+// the function was never called.
 //
 // If the store loses the record, [Run] records each due time that may have begun as [Unknown]. [RunDue] does
 // so for the due times that it has begun under the same Guard, which remembers the last 8 for each of
@@ -85,6 +87,10 @@ func CatchUp(d time.Duration) Option {
 // or the job was paused over it. It is for schedulers that take nil for success, such as a Kubernetes
 // CronJob. RunDue then also waits for another replica's run to end. If it has no other error, it
 // returns [ErrNotSucceeded]. [Run] refuses this option.
+//
+// RequireSuccess goes by the newest due time and [Status] by the last run, so they can disagree after [RunNow], and
+// for a new job that has not run yet. After a move from guard.OncePer, its last run stands for the due times before
+// it, and the error names the start of that run as the due time.
 func RequireSuccess() Option {
 	return func(o *options) error { o.requireSuccess = true; return nil }
 }

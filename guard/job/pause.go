@@ -20,6 +20,9 @@ import (
 // the work by hand. [Repeat] runs them, and like [RunNow] it also works during a pause. If the store has no
 // clock, that of the caller says when the pause begins. A replica whose release lacks Pause ignores a pause,
 // and ends it at its next due time.
+//
+// If runs follow each other without a gap and waiters have no order, as on a Redlock that polls, Pause, Resume and
+// [Forget] may never get the lock. Stop the replicas first in that case.
 func Pause(ctx context.Context, n guard.Name) error {
 	return edit(ctx, n, func(d *decision, label string) {
 		pause := d.record.Job.Pause

@@ -111,7 +111,8 @@ func Status(ctx context.Context, n guard.Name) (Info, error) {
 
 // Forget deletes the record of a job, so that a retired one is not overdue for ever. It waits for a
 // run in progress as [guard.Do] does. A replica that still has the job starts a new record. A saved
-// value that is no record is left alone, with a [guard.ErrInvalid].
+// value that is no record is left alone, with a [guard.ErrInvalid]. On a name that guard.OncePer has used,
+// Forget and [RunNow] also wait for the end of its cool-down.
 func Forget(ctx context.Context, n guard.Name) error {
 	return guard.Do(ctx, n, func(ctx context.Context) error {
 		saved, err := guard.LoadSaved(ctx, n)

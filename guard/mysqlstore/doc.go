@@ -37,6 +37,10 @@
 //     guard.ErrUnavailable.
 //   - A killed waiter keeps its turn for 300 ms and a few round trips. Many that are killed together hold up the name
 //     for up to a TTL and 2 s.
+//   - A process that is killed just after its request has gone to the inbox can still get the name, which then stays
+//     taken for one TTL.
+//   - A waiter's turn counts from before the release reaches the server, so a release from far away, such as 250 ms,
+//     can use up the turn of a nearby waiter, which then loses its position.
 //   - A name can have 1,000 shared holders, and others wait. Each write carries all of them, so with hundreds, raise the TTL.
 //   - A request that finds the name free has to write, which takes about seven round trips on a busy name, and more if
 //     over 16 compete. A Try or a shorter wait then returns guard.ErrUnavailable if it has seen no holder. So may a wait
