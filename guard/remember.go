@@ -24,13 +24,12 @@ import (
 // Values are cached as JSON of at most 64 KiB, readable for everybody who can read the store. The
 // first caller, too, gets what JSON makes of the value, so unexported fields are zero for all callers.
 //
-// A value cannot be cached if it is larger,
-// or if JSON would corrupt it: invalid UTF-8 in a string, a struct without exported fields at any
-// depth (such as a *time.Location), a field that embedding hides from encoding/json, or a large integer
-// in an interface. The first caller then gets it unchanged, and the others get an [ErrInvalid] that
-// says why, until the time is over. So do callers that want another type, but a struct may gain or lose
-// fields as long as it shares one with the stored object. A caller that asks for any gets numbers as
-// float64. To drop a result early, use [Break] or "holdfast unlock".
+// A value cannot be cached if it is larger, or if JSON would corrupt it: invalid UTF-8 in a string, a struct
+// without exported fields at any depth (such as a *time.Location), a field that embedding hides from
+// encoding/json, or a large integer in an interface. The first caller then gets it unchanged, and the others
+// get an [ErrInvalid] that says why, until the time is over. So do callers that want another type, but a struct
+// may gain or lose fields as long as it shares one with the stored object. A caller that asks for any gets
+// numbers as float64. To drop a result early, use [Break] or "holdfast unlock".
 //
 // If ctx ends, so does fn's context. In an HTTP handler use context.WithoutCancel, or a client that
 // hangs up cancels fn half-way. A call with a wait limit may get an [ErrHeld] while another

@@ -66,8 +66,9 @@ func NoHolderLink() Option { return option(func(c *config) { c.noLink = true }) 
 
 // New returns an Observer that makes spans and metrics. It is safe for concurrent
 // use. Share one among all Guards of a program: each Observer has its own limit of 100 classes,
-// and the OpenTelemetry SDK merges the series of an instrument beyond 2,000 into one. An instrument that cannot be made is
-// reported to otel.Handle and left out; nothing that goes wrong in telemetry
+// and the OpenTelemetry SDK merges the series of an instrument beyond 2,000 into one.
+//
+// An instrument that cannot be made is reported to otel.Handle and left out; nothing that goes wrong in telemetry
 // reaches a lock. Without an SDK a call costs what starting a span costs, and
 // nothing is measured.
 func New(opts ...Option) guard.Observer {
