@@ -29,6 +29,8 @@
 //     lease expires.
 //   - One connection that the network has silently dropped can fail a call that does not wait, such as guard.Try, with
 //     guard.ErrUnavailable.
+//   - The SQL function holdfast_break ends all permits of a shared lock if it gets the token in the table. [Store.Inspect]
+//     has a token for each of them.
 //   - If pg_cancel_backend interrupts the wait for a synchronous standby, PostgreSQL reports success although the standby
 //     may lack the write. The store therefore repeats a replicated grant, renewal or save that took 200 ms or more. That
 //     does not cover an earlier cancel, two in a row, or the release that starts a cool-down.

@@ -31,9 +31,13 @@
 //	500  it ran, and used [Error] for another lock that was taken, or a deadline
 //	499  the client has left before the handler ran or answered, no body
 //
-// Bodies are application/problem+json (RFC 9457) whose "code" distinguishes an unknown
-// outcome from the other causes of a 500; they never name the lock or its holder.
-// [Respond] replaces all of it.
+// Bodies are application/problem+json (RFC 9457), and never name the lock or its holder. Their "code" is
+// contended for a 409, and unavailable or closed for a 503. A 500 has lost or fence_stale if the outcome is
+// unknown, and nested, unsupported or invalid for a mistake in the program. It has other for any other error
+// that a handler passes to [Error], even if its lease was lost too. [Respond] replaces all of it.
+//
+// Retry-After is what is left of the holder's lease, but at most 5 s, or 1 s for a 503. Up to a second is added
+// at random. The 503 of an http.TimeoutHandler has neither that header nor a code, and its handler may have run.
 //
 // 499 is for access logs. If a shutdown cancels requests, cancel them with a
 // cause, as [signal.NotifyContext] does: without one they look like those of

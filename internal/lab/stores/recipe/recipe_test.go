@@ -77,6 +77,15 @@ func TestALockFreedBySQLIsFencedOffInPgx(t *testing.T) {
 	assert.ErrorIs(t, write(first), fence.ErrStale)
 	assert.ErrorIs(t, guard.Cause(first.Context()), fence.ErrStale, "the Guard has not learned of the refusal")
 
+	// The manual's advice for nested locks keeps the inner lock's higher token out of the row.
+	locks, err := guard.New(store)
+	require.NoError(t, err)
+	assert.NoError(t, guard.Do(second.Context(), locks.Name("customer", "1"), func(ctx context.Context) error {
+		ctx = fence.By(ctx, locks.Name("invoice", "42").String())
+		return pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return fenceInvoice(ctx, tx, 42) })
+	}))
+	assert.NoError(t, write(second))
+
 	// A missing row must not pass for a stale token, after which a job would be repeated.
 	err = pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return fenceInvoice(second.Context(), tx, 43) })
 	assert.ErrorIs(t, err, pgx.ErrNoRows)
