@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-go/holdfast/retry"
 )
 
-// This is the table of limits in docs/locks.md, and the form for redsync in docs/moving.md.
+// These are the limits of a wait in docs/locks.md, and the form for redsync in docs/moving.md.
 func TestWhatEndsAWait(t *testing.T) {
 	const (
 		s        = time.Second

@@ -49,7 +49,7 @@ var (
 // answered 200. An unfinished response, as the package comment defines it, is not stored: this request and
 // all repeats get the 500 until [FreeKey] is called or keep is over.
 //
-// Neither a client that hangs up nor an outage of the store cancels the handler. Its context keeps
+// A client that hangs up, an outage of the store and guard.MaxHold do not cancel the handler. Its context keeps
 // the request's values and deadline, and ends if an outer lock is lost or guard.Guard.Shutdown runs
 // out of time. It must write its response before it returns. Up to 64 KiB are buffered until then,
 // even after Flush, and the connection cannot be hijacked. The response waits up to 2 s to be
