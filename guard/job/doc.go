@@ -51,17 +51,17 @@
 //   - that passed in downtime before the deploy runs if it is the newest, and is otherwise [Missed];
 //   - that nobody takes is [Replaced] if a run of the new schedule stands for it, though an old replica
 //     that was only late still runs it;
-//   - that nobody takes although the change would cost a run, as when 02:30 becomes 02:00 at 02:15, is run
-//     by a new replica a minute later, or is Missed.
+//   - that nobody takes and that no run of the new schedule stands for, as when 02:30 is changed to 02:00 at
+//     02:15, is run by a new replica a minute later. It is Missed if that is too late, for example for [CatchUp].
 //
 // A record holds 8 schedules. Of a custom schedule other replicas know only the next due time, so they
 // account for that one alone, and Repeat needs to be told the due times inside a missed series. [Resume]
 // has the same limit. Of the due times before a pause it records the first as missed, and the others count as
 // paused until a replica of that schedule has read the record.
 //
-// Under RunDue the record changes only when somebody calls. After an aborted canary, or a change that costs
-// a run, the job is [Overdue] until the next call. If all callers stop just after a canary, it is not
-// overdue until the canary's own due time, unless the change would have cost a run. If the first due time
+// Under RunDue the record changes only when somebody calls. After an aborted canary, or a change that leaves an old
+// due time without a replacement, the job is [Overdue] until the next call. If all callers stop just after a canary,
+// the job is not overdue until the canary's own due time, unless it has left such a due time. If the first due time
 // of a new schedule is over a minute old, a run of the previous one less than half a period before it
 // stands for it, also for [RequireSuccess].
 //
