@@ -105,7 +105,7 @@ func TestPerformanceQuotesWhatALockCosts(t *testing.T) {
 	}
 }
 
-// The page once quoted only the newest Redis, on which holdfast does better.
+// The results for the newest Redis alone would flatter holdfast, so the test reads the columns of all versions.
 func TestPerformanceQuotesTheWorstRateOfFreeLocksOnAnyRedis(t *testing.T) {
 	pages := readPages(t)
 	comparison := tableAfter(t, pages["docs/results/benchmark.md"], "## Comparison")

@@ -44,8 +44,8 @@
 // clean-up. A run whose background work ends by such a signal counts as interrupted. HUP, USR1 and USR2 go to the child,
 // or to all descendants if they were sent to the process group.
 //
-// If a signal comes after the child has exited with 0, the run counts as interrupted if a process that was left behind
-// fails then or has failed in the second before, even if that is only the child of a worker that stops cleanly.
+// A child may exit with 0 and leave processes behind. If a signal then comes, the run counts as interrupted when one of
+// them fails, or has failed in the second before. That includes the child of a worker that itself stops cleanly.
 //
 // With --signal-child-only, holdfast sends TERM, INT and QUIT to the child alone. Whatever is left half a second after the
 // child's end gets TERM, and the run counts as interrupted if that kills a process. So a script should wait for its

@@ -61,7 +61,7 @@
 //
 // Under RunDue the record changes only when somebody calls. After an aborted canary, or a change that leaves an old
 // due time without a replacement, the job is [Overdue] until the next call. If all callers stop just after a canary,
-// the job is not overdue until the canary's own due time, unless it has left such a due time. If the first due time
+// the job is not overdue until the canary's own due time, unless the canary has left such a due time. If the first due time
 // of a new schedule is over a minute old, a run of the previous one less than half a period before it
 // stands for it, also for [RequireSuccess].
 //

@@ -75,8 +75,8 @@ only storage that refuses an old HOLDFAST_TOKEN is safe.
 Exit codes:
   the command's own; 128+N if signal N ended it
   64   wrong usage
-  69   the store refused, or did not answer within --wait (30 s by default, 1 s with
-       --no-wait): the command did not run
+  69   the store refused, or did not answer in time: the command did not run.
+       The time is that of --wait, 1 s with --no-wait, and otherwise 30 s.
   75   another holds the lock: the command did not run (--conflict-exit)
   79   the lease was lost, or could not be renewed, before the command had ended
   124  --timeout has ended the command
