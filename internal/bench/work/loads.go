@@ -135,18 +135,18 @@ func Full() []Workload {
 // QuickTTL keeps renewals and restart grace within the time of Quick.
 const QuickTTL = 3 * time.Second
 
-// Quick takes about twelve minutes on one server and has every shape that a goal is about.
+// Quick has every shape that a goal is about. It repeats those that the README quotes at least three times.
 func Quick() []Workload {
 	return []Workload{
 		oneCaller(),
 		manyNames(),
 		{"w3", W3, Load{Reps: 1, Dur: 500 * ms, Shapes: []Shape{
-			{Goroutines: 64}, {Goroutines: 64, Hold: ms},
+			{Goroutines: 64, Reps: 3}, {Goroutines: 64, Hold: ms},
 			{Goroutines: 64, Hold: 10 * ms, Dur: 2 * time.Second, Only: ours},
 			{Goroutines: 32, Hold: 2 * ms, Dur: 2 * time.Second, Only: ours},
 		}}},
 		{"w4", W4, Load{Reps: 1, Dur: 500 * ms, Shapes: []Shape{
-			{Processes: 4, Goroutines: 1}, {Processes: 4, Goroutines: 4}, {Processes: 4, Goroutines: 8}, handOver,
+			{Processes: 4, Goroutines: 1, Reps: 3}, {Processes: 4, Goroutines: 4}, {Processes: 4, Goroutines: 8}, handOver,
 		}}},
 		{"w5", W5, Load{Reps: 1, Dur: 3 * time.Second, Shapes: []Shape{
 			{Leases: 1, TTL: time.Second, Dur: 6 * time.Second, Only: ours[:2]},
@@ -162,8 +162,8 @@ func Quick() []Workload {
 		}}},
 		{"w10", W10, Load{Reps: 3, Dur: 200 * ms, Shapes: inMySQL}},
 		{"w11", W11, Load{Reps: 1, Dur: 3 * time.Second, Shapes: mysqlProcesses}},
-		acrossALink(9, 1),
-		contendedRedlock(1),
+		acrossALink(9, 3),
+		contendedRedlock(3),
 	}
 }
 
