@@ -33,39 +33,85 @@ func tableAfter(t *testing.T, text string, markers ...string) (rows [][]string) 
 	return slices.Delete(rows, 1, 2)
 }
 
-func TestTheReadmeQuotesTheBenchmark(t *testing.T) {
-	pages := readPages(t)
-	// Each row has the workload, the shape and the column in the results.
-	sources := [][3]string{
-		{"W1", "1 goroutine,", "µs/pair"},
-		{"W2", "8 goroutines,", "pairs/s"},
-		{"W2", "64 goroutines,", "pairs/s"},
-		{"W3", "64 goroutines, on", "acquisitions/s"},
-		{"W4", "4 processes of 1 goroutine, on", "acquisitions/s"},
-		{"W4", "4 processes of 1 goroutine, on", "longest wait ms"},
-		{"W6", "Healthy", "pair p50 µs"},
-	}
-	quoted := tableAfter(t, pages["README.md"], "## Speed")
-	require.Len(t, quoted, 1+len(sources))
-	libraries := quoted[0][1:5]
-	for i, source := range sources {
-		results := tableAfter(t, pages["docs/results/benchmark.md"], "## "+source[0]+":", "\n"+source[1])
-		column := slices.Index(results[0], source[2])
-		require.Positive(t, column, source)
-		defaults, tuned := []string{"–", "–", "–", "–"}, []string(nil)
-		for _, row := range results[1:] {
-			name := strings.TrimSuffix(strings.TrimSuffix(row[0], "-5"), "-quorum")
-			if j := slices.Index(libraries, name); j >= 0 {
-				defaults[j] = row[column]
-			} else if library, _, _ := strings.Cut(name, "-"); slices.Contains(libraries[1:], library) {
-				tuned = append(tuned, row[column])
-			}
+// speedRow says where a row of the README's table comes from in the results.
+type speedRow struct {
+	workload, shape, column string
+
+	// On a Redlock, holdfast's contestant has a name of its own, and those of the other libraries end in the number of servers.
+	holdfast, servers string
+}
+
+// cells returns holdfast's figure, those of the other libraries with their defaults, and the best of their tuned variants.
+// The best of all is bold.
+func (r speedRow) cells(t *testing.T, page string, others []string) []string {
+	t.Helper()
+	results := tableAfter(t, page, "## "+r.workload+":", "\n"+r.shape)
+	column := slices.Index(results[0], r.column)
+	require.Positive(t, column, r)
+
+	figures := map[string]string{}
+	var tuned []string
+	for _, row := range results[1:] {
+		contestant := row[0]
+		figures[contestant] = row[column]
+		library, _, _ := strings.Cut(contestant, "-")
+		if slices.Contains(others, library) && contestant != library+r.servers {
+			tuned = append(tuned, row[column])
 		}
-		want := slices.Concat(defaults, []string{best(tuned, source[2])})
-		winner := slices.Index(want, best(want, source[2]))
-		want[winner] = "**" + want[winner] + "**"
-		assert.Equal(t, strings.Join(want, " "), strings.ReplaceAll(strings.Join(quoted[1+i][1:], " "), ",", ""), quoted[1+i][0])
 	}
+	cells := []string{figures[cmp.Or(r.holdfast, "holdfast")]}
+	for _, library := range others {
+		cells = append(cells, cmp.Or(figures[library+r.servers], "–"))
+	}
+	cells = append(cells, best(tuned, r.column))
+	winner := slices.Index(cells, best(cells, r.column))
+	cells[winner] = "**" + cells[winner] + "**"
+	return cells
+}
+
+func TestTheReadmeQuotesTheBenchmark(t *testing.T) {
+	const (
+		arrivals = "70 arrivals a second on 4 replicas, one name, held 5ms, round trip 2ms,"
+		loop     = "8 goroutines on 8 replicas, one name, held 5ms, round trip 2ms,"
+	)
+	groups := []struct {
+		title string
+		rows  []speedRow
+	}{
+		{"**Across a link of 2 ms**", []speedRow{
+			{workload: "W12", shape: "1 goroutine, round trip 2ms,", column: "p50 ms"},
+			{workload: "W12", shape: "64 goroutines, round trip 2ms,", column: "pairs/s"},
+			{workload: "W12", shape: arrivals, column: "p99 ms"},
+			{workload: "W13", shape: arrivals, column: "p99 ms", holdfast: "holdfast-quorum-3", servers: "-3"},
+			{workload: "W12", shape: loop, column: "pairs/s"},
+			{workload: "W12", shape: loop, column: "p99 ms"},
+			{workload: "W13", shape: loop, column: "p99 ms", holdfast: "holdfast-quorum-3", servers: "-3"},
+		}},
+		{"**On loopback**", []speedRow{
+			{workload: "W1", shape: "1 goroutine,", column: "µs/pair"},
+			{workload: "W2", shape: "8 goroutines,", column: "pairs/s"},
+			{workload: "W3", shape: "64 goroutines, on", column: "acquisitions/s"},
+			{workload: "W4", shape: "4 processes of 1 goroutine, on", column: "acquisitions/s"},
+			{workload: "W6", shape: "Healthy", column: "pair p50 µs", holdfast: "holdfast-quorum", servers: "-5"},
+		}},
+	}
+	pages := readPages(t)
+	table := tableAfter(t, pages["README.md"], "## Speed")
+	others := table[0][2:5]
+
+	var want []string
+	for _, group := range groups {
+		want = append(want, group.title)
+		for _, row := range group.rows {
+			want = append(want, strings.Join(row.cells(t, pages["docs/results/benchmark.md"], others), " "))
+		}
+	}
+	var quoted []string
+	for _, row := range table[1:] {
+		figures := strings.TrimSpace(strings.Join(row[1:], " "))
+		quoted = append(quoted, cmp.Or(strings.ReplaceAll(figures, ",", ""), row[0])) // A group's title has no figures.
+	}
+	assert.Equal(t, want, quoted)
 }
 
 // best returns the highest of some rates, or the shortest of some times.
