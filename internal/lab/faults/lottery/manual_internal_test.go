@@ -41,7 +41,7 @@ func TestTheManualSaysWhatEachStoreSupports(t *testing.T) {
 	common := regexp.MustCompile(`Every store has ([^.]*)`).FindSubmatch(page)
 	require.NotNil(t, common)
 	table, _, _ = strings.Cut(strings.ReplaceAll(table, "`", ""), "\n\n")
-	rows := strings.Split(table, "\n")
+	rows := strings.Split(strings.TrimSpace(table), "\n") // The table may end the page.
 	cells := func(row string) []string { return strings.Split(strings.Trim(row, "| "), " | ") }
 	stores, columns := openEveryStore(t), cells(rows[0])
 	require.ElementsMatch(t, slices.Collect(maps.Keys(stores)), columns)
