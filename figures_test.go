@@ -37,7 +37,7 @@ func tableAfter(t *testing.T, text string, markers ...string) (rows [][]string) 
 type speedRow struct {
 	workload, shape, column string
 
-	// On a Redlock, holdfast's contestant has a name of its own, and those of the other libraries end in the number of servers.
+	// These are set for a Redlock only: the name of holdfast's contestant, and the suffix of the other libraries' names, such as "-3".
 	holdfast, servers string
 }
 
