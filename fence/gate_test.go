@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/internal/testenv/borrowed"
 )
 
 func under(t *testing.T, name string, token fence.Token, owner string) context.Context {
@@ -141,4 +142,15 @@ func TestPausedHolderLosesNoUpdateIfMarksAreRaisedBeforeTheRead(t *testing.T) {
 		require.NoError(t, s.write(second, seenBySecond-2))
 		assert.Equal(t, tc.left, s.left)
 	}
+}
+
+func TestGateKeepsItsMarkWhenTheBytesOfAGrantAreReused(t *testing.T) {
+	var gate fence.Gate
+	var request borrowed.Buffer
+	for range 2 { // Assigning to a map replaces an equal key.
+		require.NoError(t, gate.Raise(under(t, request.Lend("order"), 33, request.Lend("owner"))))
+	}
+	request.Reuse()
+	require.ErrorIs(t, gate.Raise(under(t, "order", 32, "earlier")), fence.ErrStale)
+	require.NoError(t, gate.Raise(under(t, "order", 33, "owner")))
 }

@@ -35,7 +35,7 @@ func Cron(expr string, zone *time.Location) (Schedule, error) {
 
 func parseCron(expr string, zone *time.Location) (Schedule, error) {
 	fields := strings.Fields(strings.ToLower(expr))
-	text := strings.Join(fields, " ")
+	text := strings.Clone(strings.Join(fields, " ")) // Join does not copy a single field, such as @daily.
 	switch {
 	case zone == nil:
 		return nil, invalid(`the zone is nil; pass time.UTC or the result of time.LoadLocation("Europe/Berlin")`)

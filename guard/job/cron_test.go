@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
+	"github.com/holdfast-go/holdfast/internal/testenv/borrowed"
 )
 
 func TestDueTimes(t *testing.T) {
@@ -67,4 +68,11 @@ func TestCronErrorsNameTheFieldAndShowAnExample(t *testing.T) {
 	}
 	_, err := job.Cron("@daily", nil)
 	require.ErrorContains(t, err, "zone")
+}
+
+func TestACronScheduleOwnsItsText(t *testing.T) {
+	var request borrowed.Buffer
+	s := cronIn(t, request.Lend("@daily"), "UTC")
+	request.Reuse()
+	assert.Equal(t, "@daily (UTC)", fmt.Sprint(s))
 }

@@ -24,14 +24,22 @@ func labelled(r *http.Request) (context.Context, *label) {
 	ctx := r.Context()
 	l, shared := scope.Request(ctx).(*label)
 	if !shared {
-		l = &label{method: r.Method}
-		if r.URL != nil {
-			l.route = r.URL.Path
-		}
+		l = newLabel(r)
 		ctx = scope.WithRequest(ctx, l)
 	}
 	l.adoptPattern(r)
 	return ctx, l
+}
+
+// newLabel copies the method and the path in one allocation. A shutdown reads them after the request has
+// ended, when Fiber's adaptor has reused their bytes.
+func newLabel(r *http.Request) *label {
+	var path string
+	if r.URL != nil {
+		path = r.URL.Path
+	}
+	both := r.Method + " " + path
+	return &label{method: both[:len(r.Method)], route: both[len(r.Method)+1:]}
 }
 
 // adoptPattern ignores the pattern of a whole subtree, which says less than the path.

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/borrowed"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
@@ -66,6 +67,21 @@ func TestShutdownNamesARequestWithoutAPatternByTheStartOfItsPath(t *testing.T) {
 		err := cutRequests(t, g, middleware(http.HandlerFunc(givesUp)), path)
 		require.ErrorContains(t, err, `cancelled work for ["POST `+path[:200]+`"]`)
 		assert.NotContains(t, err.Error(), "tracked work")
+	})
+}
+
+func TestShutdownNamesARequestWhoseBytesHaveBeenReused(t *testing.T) {
+	eachMiddleware(t, func(t *testing.T, g *guard.Guard, middleware func(http.Handler) http.Handler) {
+		var buffer borrowed.Buffer
+		inner := middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			defer buffer.Reuse()
+			givesUp(w, r)
+		}))
+		adaptor := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			r.Method, r.URL.Path = buffer.Lend(r.Method), buffer.Lend(r.URL.Path)
+			inner.ServeHTTP(w, r)
+		})
+		require.ErrorContains(t, cutRequests(t, g, adaptor, "/pay"), `cancelled work for ["POST /pay"]`)
 	})
 }
 
