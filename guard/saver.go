@@ -30,6 +30,9 @@ type Saver interface {
 	// Load returns the newest value of l.Name, never one from a lagging replica. A holder passes its
 	// lease, and no write of an earlier holder may take effect afterwards; the store may raise the
 	// version to ensure that. Others set only l.Name.
+	//
+	// A version without a value tells package job that its record was deleted rather than lost. So
+	// a store that remembers no write should report the zero version, even if it has raised that.
 	Load(ctx context.Context, l Lease) (Saved, error)
 
 	// ListSaved calls each for every name that has a value, in no order and in small steps, until

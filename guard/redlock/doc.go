@@ -109,5 +109,6 @@
 // a node that lacks it takes one more. The holder's first Load takes six if a node is unreachable, lacks
 // the lease or has another value. It then writes the value back, and announces that in the key
 // lock:{NAME%seal}:saved, which expires 15 minutes after that value would. A reader that finds an
-// unfinished write-back completes it.
+// unfinished write-back completes it. The count in the version of a write-back is above 2^52, and above
+// 1.5 * 2^52 if the name had neither a value nor a deletion. Load reports the latter as the zero version.
 package redlock

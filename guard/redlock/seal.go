@@ -24,6 +24,11 @@ const (
 	// sealCount is above the number of writes that any holder makes.
 	sealCount = 1 << 52
 
+	// blankCount is the lowest count of a seal over a name that had no version. Such a seal would otherwise look like
+	// a deletion, and package job has to tell a lost record from a deleted one. Other seals would need thousands of
+	// claims under one token to get this high.
+	blankCount = sealCount + sealCount/2
+
 	// claimSuffix makes the name under which the claim is stored, as the version of a deleted value.
 	// No escaped name contains it, and no listing shows a deleted value.
 	claimSuffix = "%seal"
@@ -66,6 +71,9 @@ func (q *quorum) settle(ctx context.Context, name string, voters []*node, floor 
 // A majority must have v already. That way, whoever finds the claim also finds every write that an
 // earlier holder can still have confirmed, without knowing on which nodes the lease stands.
 func (q *quorum) seal(ctx context.Context, name string, v guard.Saved, above guard.Version) (guard.Saved, error) {
+	if isBlank(v) {
+		above.Count = max(above.Count, blankCount)
+	}
 	claim := guard.Saved{
 		Version: guard.Version{Token: above.Token, Count: above.Count + 1 + rand.Int64N(claimStep)},
 		Keep:    v.Keep, // A seal that has reached only one node lasts that long.
@@ -86,4 +94,12 @@ func (q *quorum) seal(ctx context.Context, name string, v guard.Saved, above gua
 		return v, err
 	}
 	return sealed, nil
+}
+
+// isBlank reports whether v shows neither a value nor a deletion.
+func isBlank(v guard.Saved) bool {
+	if v.Value != "" {
+		return false
+	}
+	return v.Version == guard.Version{} || v.Version.Count >= blankCount
 }
