@@ -68,3 +68,7 @@ func notBefore(now, written time.Time) time.Time {
 	}
 	return now.Round(0).UTC()
 }
+
+// AgeTolerance returns by how much the age of a lease can be too high, see [guard.Store]. The time of its grant
+// may be an estimate, and may come from another of the server's clocks.
+func (s *Store) AgeTolerance() time.Duration { return slowestReading + s.table.skew }

@@ -125,6 +125,7 @@ func TestFaultsOfTheClient(t *testing.T) {
 		require.ErrorIs(t, err, guard.ErrUnavailable)
 		assert.False(t, retry.IsPermanent(err))
 	})
+	run("a repeated release accepts a successor", func(t *testing.T, p clienttest.Pair) { p.RepeatedReleaseAcceptsASuccessor(t) })
 	run("a grant with a lost answer is released", func(t *testing.T, p clienttest.Pair) { p.GrantWithLostAnswerIsReleased(t) })
 	run("so is one that was requested without a read", func(t *testing.T, p clienttest.Pair) {
 		for range 8 { // After that many free names the store leaves out the read.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -93,4 +94,9 @@ func TestARequestThatWasNeverSentLeavesNothingToRelease(t *testing.T) {
 	require.NoError(t, err)
 	defer s.Close()
 	clienttest.NothingToRelease(t, s)
+}
+
+func TestARepeatedReleaseTellsAnOverlapFromASuccessor(t *testing.T) {
+	withFaultyTransport(t, func(t *testing.T, p clienttest.Pair) { p.RepeatedReleaseAcceptsASuccessor(t) })
+	withFaultyTransport(t, func(t *testing.T, p clienttest.Pair) { p.RepeatedReleaseReportsAnOverlap(t, 3200*time.Millisecond) })
 }

@@ -40,6 +40,12 @@ func (r reading) wall() time.Time {
 	return r.date.Add(min(max(r.answered.Sub(r.date), 0), r.spread)).UTC().Truncate(time.Microsecond)
 }
 
+// AgeTolerance returns by how much the age of a lease can be too high, see [guard.Store]. The holder and the reader
+// each use their own time of day, which an API server confirms only to the second.
+func (s *Store) AgeTolerance() time.Duration {
+	return s.locks.AgeTolerance() + time.Second + serverSkew
+}
+
 // earliest is ahead of the true time only if both clocks are.
 func (r reading) earliest() time.Time { return r.date.Add(min(r.answered.Sub(r.date), 0)) }
 

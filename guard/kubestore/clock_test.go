@@ -30,6 +30,20 @@ func TestNewProcessSeesTheEndOfALeaseWithinFourSecondsWhateverItsClock(t *testin
 	}
 }
 
+func TestAnAgeIsTooHighByAtMostTheTolerance(t *testing.T) {
+	withMock(t, func(m *mock) {
+		m.ahead = time.Hour + 999*time.Millisecond
+		l := m.acquire(m.store(), "a")
+		m.ahead += 2 * time.Second // Another API server answers.
+		time.Sleep(time.Millisecond)
+		reader := m.store()
+		holders, _, err := reader.Inspect(m.Context(), l.Name)
+		require.NoError(m, err)
+		assert.Greater(m, holders[0].Age, 2*time.Second)
+		assert.LessOrEqual(m, holders[0].Age, reader.AgeTolerance())
+	})
+}
+
 func TestProcessThatSawTheWriteNeedsNoMargin(t *testing.T) {
 	withMock(t, func(m *mock) {
 		l, standby := m.acquire(m.store(), "a"), m.store()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
@@ -134,6 +135,8 @@ func TestFaultsOfTheClient(t *testing.T) {
 	run("a grant before a change of the password is released", false, func(t *testing.T, p clienttest.Pair) {
 		p.GrantBeforeRefusalIsReleased(t, passwordError{})
 	})
+	run("a repeated release accepts a successor", false, func(t *testing.T, p clienttest.Pair) { p.RepeatedReleaseAcceptsASuccessor(t) })
+	run("a repeated release reports an overlap", false, func(t *testing.T, p clienttest.Pair) { p.RepeatedReleaseReportsAnOverlap(t, time.Second) })
 	run("a grant with a lost answer is released", false, func(t *testing.T, p clienttest.Pair) { p.GrantWithLostAnswerIsReleased(t) })
 }
 

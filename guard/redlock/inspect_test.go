@@ -67,3 +67,19 @@ func TestAMajorityIsLookedInto(t *testing.T) {
 		require.ErrorIs(t, i.Break(t.Context(), "x", 1), guard.ErrUnavailable)
 	})
 }
+
+// A Guard would otherwise take the successor of a late release for a second holder.
+func TestAHolderIsAsOldAsItsMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		nodes, q := newQuorum(t, 3)
+		r := guard.Request{Name: "x", Owner: "a", TTL: time.Minute, Floor: fence.Token(time.Now().Add(time.Minute).UnixMicro())}
+		for _, n := range nodes[:2] {
+			_, err := n.Acquire(t.Context(), r)
+			require.NoError(t, err)
+			time.Sleep(time.Second)
+		}
+		holder, _, err := guard.Holder(t.Context(), newGuard(t, q).Name("x"))
+		require.NoError(t, err)
+		assert.Equal(t, time.Second, holder.Age)
+	})
+}

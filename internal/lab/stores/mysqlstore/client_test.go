@@ -2,6 +2,7 @@ package mysqlstore_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/go-sql-driver/mysql"
 	"github.com/stretchr/testify/require"
@@ -39,6 +40,8 @@ func TestFaultsOfTheDriver(t *testing.T) {
 		run("a grant before a change of the password is released", func(t *testing.T, p clienttest.Pair) {
 			p.GrantBeforeRefusalIsReleased(t, &mysql.MySQLError{Number: 1045, SQLState: [5]byte([]byte("28000")), Message: "Access denied"})
 		})
+		run("a repeated release accepts a successor", func(t *testing.T, p clienttest.Pair) { p.RepeatedReleaseAcceptsASuccessor(t) })
+		run("a repeated release reports an overlap", func(t *testing.T, p clienttest.Pair) { p.RepeatedReleaseReportsAnOverlap(t, time.Second) })
 		run("a grant with a lost answer is released", func(t *testing.T, p clienttest.Pair) { p.GrantWithLostAnswerIsReleased(t) })
 		run("a grant whose caller has left was sent", func(t *testing.T, p clienttest.Pair) { p.GrantAfterCancelIsNotNeverSent(t) })
 	})

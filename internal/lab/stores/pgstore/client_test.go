@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/stdlib"
@@ -49,6 +50,8 @@ func TestFaultsOfTheDriver(t *testing.T) {
 	run("a grant before a change of the password is released", func(t *testing.T, p clienttest.Pair) {
 		p.GrantBeforeRefusalIsReleased(t, &pgconn.PgError{Severity: "FATAL", Code: "28P01", Message: "password authentication failed"})
 	})
+	run("a repeated release accepts a successor", func(t *testing.T, p clienttest.Pair) { p.RepeatedReleaseAcceptsASuccessor(t) })
+	run("a repeated release reports an overlap", func(t *testing.T, p clienttest.Pair) { p.RepeatedReleaseReportsAnOverlap(t, time.Second) })
 	run("a grant with a lost answer is released", func(t *testing.T, p clienttest.Pair) { p.GrantWithLostAnswerIsReleased(t) })
 	run("a grant whose caller has left was sent", func(t *testing.T, p clienttest.Pair) { p.GrantAfterCancelIsNotNeverSent(t) })
 }
