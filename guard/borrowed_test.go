@@ -72,10 +72,10 @@ func TestNoRequestIsBuiltFromACallThatHasReturned(t *testing.T) {
 	const trip = 10 * time.Millisecond
 	for answer, tc := range map[string]struct {
 		retires bool
-		trips   time.Duration
+		wait    time.Duration
 	}{
-		"a grant":         {trips: 1},
-		"a retired owner": {retires: true, trips: 2},
+		"a grant":         {wait: trip},
+		"a retired owner": {retires: true, wait: 2 * trip},
 	} {
 		t.Run(answer, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -105,7 +105,7 @@ func TestNoRequestIsBuiltFromACallThatHasReturned(t *testing.T) {
 					hangUp()
 				})
 				require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
-				assert.Equal(t, tc.trips*trip, time.Since(released), "the wait of the next call")
+				assert.Equal(t, tc.wait, time.Since(released), "the wait of the next call")
 				require.NoError(t, g.Close(t.Context()))
 				assert.Zero(t, pooled.reads.Load())
 			})

@@ -45,6 +45,15 @@
 // load, and sooner while connections are being opened. A wrong password is a permanent error only once it is so on a
 // majority.
 //
+// Calls of Try that ask at once can split the remaining nodes. They then give the failed node four of its usual round
+// trips, or 50 ms, undo their rounds, and let the first node in the list decide. So list the nodes in the same order
+// in every process. This has two limits:
+//
+//   - It can take more than ten round trips. From about 50 ms between the nodes, all calls may therefore run out of
+//     time. That is rare at 50 ms, and happens at about one tick in twenty at 100 ms.
+//   - A lease that a crash has left on a minority looks like a rival for its first 250 ms, or eight round trips. A
+//     call that needs an unusually slow node to get past it loses that time.
+//
 // # The queue
 //
 // A refused waiter joins the queues of all nodes with one time of arrival, and asks again when a majority

@@ -24,7 +24,8 @@ func (t *tally) knowsWhyNot() bool {
 	}
 	surelyHeld := refusals > q.minority() && !t.disputed()
 	neverHeld := refusals+open <= q.minority()
-	return surelyHeld || neverHeld
+	mayBecomeSplit := !t.majorityHasAnswered() && t.count(accepted)+refusals+open >= q.need
+	return surelyHeld || neverHeld && !mayBecomeSplit
 }
 
 // decided reports whether the remaining answers cannot change the outcome of a renewal or a

@@ -1,0 +1,83 @@
+package redlock
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// This file is about a tie: rivals that do not queue have split the nodes that answer, and only a node that is down
+// could give one of them a majority. They give up their rounds, and let the first node in the list decide.
+
+// tiePause follows a tie. Without it a caller could use up its rounds before a rival has given up its first, and a
+// node that is only slow would owe so many answers that it counts as silent.
+const tiePause = 20 * time.Millisecond
+
+// maxYields limits the rounds that a caller leaves to a rival. On a busy name the first node always has a new holder.
+const maxYields = 6
+
+// collectAsRival is [tally.collect] for a caller that does not wait. Once a majority has answered, it leaves out the
+// nodes that are unusually late, unless another round would need them too.
+func (r *round) collectAsRival(ctx context.Context, settled func() bool) error {
+	asked := time.Now()
+	if err := r.collect(ctx, func() bool { return settled() || r.majorityHasAnswered() }); err != nil {
+		return err
+	}
+	if err := r.collectPrompt(ctx, asked, r.quorum.rivalPatience, func() bool { return settled() || r.needsLateNodes() }); err != nil {
+		return err
+	}
+	err := r.collect(ctx, func() bool { return settled() || !r.needsLateNodes() })
+	r.tied = !settled()
+	return err
+}
+
+// needsLateNodes reports whether the nodes that have answered cannot make a majority, even if all rivals give up. The
+// last round does not count on that, or a slow node would make a free name seem held.
+func (r *round) needsLateNodes() bool {
+	obtainable := r.count(accepted)
+	if isLast := r.splits == splits-1; !isLast {
+		obtainable += r.countIf(refused, r.quorum.mayBeRival)
+	}
+	return obtainable < r.quorum.need
+}
+
+// mayBeRival reports whether a node has refused for a round that may yet be undone. An older lease belongs to a
+// holder, or is a leftover.
+func (q *quorum) mayBeRival(s *slot) bool {
+	age, known := s.held.HeldFor()
+	return known && !s.held.Rests && age < max(lingerFor, 2*q.usualPatience())
+}
+
+// rivalPatience returns how long a caller that does not wait gives n. A node that has never answered gets as long as
+// the others, so that a process that has just started ends a tie as soon as its rivals.
+func (q *quorum) rivalPatience(n *node) time.Duration {
+	return min(n.worthWaiting(), q.usualPatience())
+}
+
+// usualPatience returns how long an answer of the farthest node may take that is not unusually late.
+func (q *quorum) usualPatience() time.Duration {
+	patience := silentAfter
+	for _, n := range q.nodes {
+		if !n.overdue.Load() {
+			patience = max(patience, 4*n.roundTrip())
+		}
+	}
+	return patience
+}
+
+// breaksTie reports whether the round follows a split while a node is down.
+func (r *round) breaksTie() bool {
+	isDown := func(n *node) bool {
+		_, answers := n.patience()
+		return !answers || n.overdue.Load()
+	}
+	return r.splits > 0 && slices.ContainsFunc(r.quorum.nodes, isDown)
+}
+
+// giveWay lets the rival that has got the first node reach the others, which takes up to two round trips.
+func (q *quorum) giveWay(ctx context.Context) {
+	select {
+	case <-time.After(q.usualPatience() / 2):
+	case <-ctx.Done():
+	}
+}
