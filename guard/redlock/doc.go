@@ -49,8 +49,8 @@
 // trips, or 50 ms, undo their rounds, and let the first node in the list decide. So list the nodes in the same order
 // in every process. This has two limits:
 //
-//   - It can take more than ten round trips. From about 50 ms between the nodes, all calls may therefore run out of
-//     time. That is rare at 50 ms, and happens at about one tick in twenty at 100 ms.
+//   - It can take more than ten round trips. If these last longer than about 50 ms, all calls may run out of
+//     time, above all just after the failure.
 //   - A lease that a crash has left on a minority looks like a rival for its first 250 ms, or eight round trips. A
 //     call that needs an unusually slow node to get past it loses that time.
 //

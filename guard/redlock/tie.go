@@ -9,12 +9,17 @@ import (
 // This file is about a tie: rivals that do not queue have split the nodes that answer, and only a node that is down
 // could give one of them a majority. They give up their rounds, and let the first node in the list decide.
 
-// tiePause follows a tie. Without it a caller could use up its rounds before a rival has given up its first, and a
-// node that is only slow would owe so many answers that it counts as silent.
-const tiePause = 20 * time.Millisecond
+const (
+	// maxTies is how many rounds of a caller give up on late nodes. Each leaves two requests with a node that may
+	// only be slow, which must stay below silentOwes.
+	maxTies = 7
 
-// maxYields limits the rounds that a caller leaves to a rival. On a busy name the first node always has a new holder.
-const maxYields = 6
+	// tiePause follows each tie, so that a caller does not use them up before a rival has ended its first.
+	tiePause = 40 * time.Millisecond
+
+	// maxYields limits the rounds that a caller leaves to a rival. On a busy name the first node always has a new holder.
+	maxYields = 6
+)
 
 // collectAsRival is [tally.collect] for a caller that does not wait. Once a majority has answered, it leaves out the
 // nodes that are unusually late, unless another round would need them too.
@@ -32,10 +37,10 @@ func (r *round) collectAsRival(ctx context.Context, settled func() bool) error {
 }
 
 // needsLateNodes reports whether the nodes that have answered cannot make a majority, even if all rivals give up. The
-// last round does not count on that, or a slow node would make a free name seem held.
+// last rounds do not count on that, or a slow node would make a free name seem held.
 func (r *round) needsLateNodes() bool {
 	obtainable := r.count(accepted)
-	if isLast := r.splits == splits-1; !isLast {
+	if r.ties < maxTies {
 		obtainable += r.countIf(refused, r.quorum.mayBeRival)
 	}
 	return obtainable < r.quorum.need

@@ -203,7 +203,7 @@ func TestASlowNodeDoesNotMakeAFreeNameSeemHeld(t *testing.T) {
 }
 
 // On Redis a lease does not age while its token is ahead of the node's clock.
-func TestTheLastRoundHearsASlowNodeAlthoughALeftoverLooksNew(t *testing.T) {
+func TestTheLastRoundsHearASlowNodeAlthoughALeftoverLooksNew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sites, behind := newSites(2), newFaults()
 		behind.acquire = func(context.Context, guard.Request) (guard.Lease, error) {
