@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -15,6 +16,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/borrowed"
 	"github.com/holdfast-go/holdfast/middleware/lockpage"
 )
 
@@ -64,6 +66,20 @@ func TestLocksOfOtherProcesses(t *testing.T) {
 		assert.Contains(t, got, "Held by other:1 for 5 h.")
 		assert.Contains(t, got, "Waiting elsewhere: b:1 and c:1.")
 		assert.NotContains(t, read(t, page, "q=follower"), "leader")
+	})
+}
+
+func TestACachedAnswerSurvivesTheRequestThatAskedForIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &known{Store: memstore.New(), holder: guard.State{Name: "leader", Holder: "other:1", RetryIn: time.Minute}}
+		page := lockpage.New(lockpage.Store(store))
+		ask(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			var buffer borrowed.Buffer
+			defer buffer.Reuse()
+			r.URL.RawQuery = buffer.Lend(r.URL.RawQuery)
+			page.ServeHTTP(w, r)
+		}), "name=leader")
+		assert.Contains(t, read(t, page, "name=leader"), "Held by other:1")
 	})
 }
 
