@@ -49,7 +49,7 @@
 // trips, or 50 ms, undo their rounds, and let the first node in the list decide. So list the nodes in the same order
 // in every process. This has two limits:
 //
-//   - It can take more than ten round trips. If these last longer than about 50 ms, all calls may run out of
+//   - It can take more than ten round trips. If these last about 50 ms or longer, all calls may run out of
 //     time, above all just after the failure.
 //   - A lease that a crash has left on a minority looks like a rival for its first 250 ms, or eight round trips. A
 //     call that needs an unusually slow node to get past it loses that time.

@@ -21,6 +21,12 @@ const (
 	maxYields = 6
 )
 
+// contest is what the rounds of a caller that does not wait pass on to each other.
+type contest struct {
+	splits, ties int
+	trip         time.Duration // A majority has last taken this long to answer.
+}
+
 // collectAsRival is [tally.collect] for a caller that does not wait. Once a majority has answered, it leaves out the
 // nodes that are unusually late, unless another round would need them too.
 func (r *round) collectAsRival(ctx context.Context, settled func() bool) error {
@@ -28,11 +34,15 @@ func (r *round) collectAsRival(ctx context.Context, settled func() bool) error {
 	if err := r.collect(ctx, func() bool { return settled() || r.majorityHasAnswered() }); err != nil {
 		return err
 	}
+	r.contest.trip = time.Since(asked)
 	if err := r.collectPrompt(ctx, asked, r.quorum.rivalPatience, func() bool { return settled() || r.needsLateNodes() }); err != nil {
 		return err
 	}
 	err := r.collect(ctx, func() bool { return settled() || !r.needsLateNodes() })
-	r.tied = !settled()
+	if !settled() {
+		r.contest.ties++
+		r.pause = tiePause
+	}
 	return err
 }
 
@@ -40,7 +50,7 @@ func (r *round) collectAsRival(ctx context.Context, settled func() bool) error {
 // last rounds do not count on that, or a slow node would make a free name seem held.
 func (r *round) needsLateNodes() bool {
 	obtainable := r.count(accepted)
-	if r.ties < maxTies {
+	if r.contest.ties < maxTies {
 		obtainable += r.countIf(refused, r.quorum.mayBeRival)
 	}
 	return obtainable < r.quorum.need
@@ -76,13 +86,15 @@ func (r *round) breaksTie() bool {
 		_, answers := n.patience()
 		return !answers || n.overdue.Load()
 	}
-	return r.splits > 0 && slices.ContainsFunc(r.quorum.nodes, isDown)
+	return r.contest.splits > 0 && slices.ContainsFunc(r.quorum.nodes, isDown)
 }
 
-// giveWay lets the rival that has got the first node reach the others, which takes up to two round trips.
-func (q *quorum) giveWay(ctx context.Context) {
-	select {
-	case <-time.After(q.usualPatience() / 2):
-	case <-ctx.Done():
+// headStart returns how much longer the rival that has the node of s may need to reach the others. That takes it two round
+// trips from its grant. A longer wait could outlast short work, and the caller would run after the rival.
+func (r *round) headStart(s *slot) time.Duration {
+	if r.contest.splits > maxYields || !r.quorum.mayBeRival(s) {
+		return 0
 	}
+	age, _ := s.held.HeldFor()
+	return max(2*r.contest.trip-age, 0)
 }

@@ -235,3 +235,33 @@ func TestAfterATieACallerGivesWayToARivalOnTheFirstNode(t *testing.T) {
 		time.Sleep(time.Minute)
 	})
 }
+
+// Neither an earlier stall nor the wait for the rival may keep the others until short work is over.
+func TestTheLosersOfATieAreRefusedPromptly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sites := newSites(3)
+		sites[2].failsAfter.Store(1)
+		sites[1].slowBy.Store(int64(300 * time.Millisecond))
+		var replicas []*guard.Guard
+		for i := range 4 {
+			replicas = append(replicas, replicaAt(t, sites[i%2], sites, time.Millisecond))
+			meetNodes(t, replicas[i])
+		}
+		sites[1].slowBy.Store(0)
+
+		var calls sync.WaitGroup
+		var ran atomic.Int32
+		for _, g := range replicas {
+			calls.Go(func() {
+				_, err := guard.Try(t.Context(), g.Name("x"), func(context.Context) error {
+					ran.Add(1)
+					time.Sleep(40 * time.Millisecond)
+					return nil
+				})
+				assert.NoError(t, err)
+			})
+		}
+		calls.Wait()
+		assert.EqualValues(t, 1, ran.Load())
+	})
+}
