@@ -57,3 +57,18 @@ func TestALargeValueCrossesASlowLinkOnce(t *testing.T) {
 	require.NoError(t, err)
 	assert.EqualValues(t, 1, copies(), "Inspect")
 }
+
+// The time for a slow link would outlast the lease, and the next caller of Remember would run its function again.
+func TestALargeResultGetsPastADeadConnectionBeforeItsLeaseEnds(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	load(t, s.Client(t))
+	p := redistest.NewProxy(t, s.Addr())
+	store, r := newStore(t, p.Client(t)), clienttest.Request()
+	r.TTL = 2 * time.Second
+	l, err := store.Acquire(t.Context(), r)
+	require.NoError(t, err)
+	p.Forget()
+	l.Rest, l.Value = time.Hour, strings.Repeat("x", 60_000)
+	require.NoError(t, store.Release(t.Context(), l))
+}

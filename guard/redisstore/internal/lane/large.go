@@ -19,8 +19,9 @@ const (
 
 // transfer is what crosses the link for one request.
 type transfer struct {
-	request *Request // It may be in use again once the flight has landed.
-	bytes   int
+	request  *Request // It may be in use again once the flight has landed.
+	bytes    int
+	repeatBy time.Time
 
 	answerSize string // This script and its keys are set if the answer may be large.
 	keys       []string
@@ -41,19 +42,22 @@ func (f *flight) awaitLargeValues(ctx context.Context, patience time.Duration) {
 	transfers := f.transfers()
 	f.lane.addAnswerSizes(ctx, transfers, patience)
 	var small []*Request
-	largeBytes := 0
+	largeBytes, limit := 0, maxSilence
 	for _, t := range transfers {
 		if t.bytes < largeFrom {
 			small = append(small, t.request)
-		} else {
-			largeBytes += t.bytes
+			continue
+		}
+		largeBytes += t.bytes
+		if !t.repeatBy.IsZero() {
+			limit = min(limit, time.Until(t.repeatBy))
 		}
 	}
 	if largeBytes == 0 {
 		return
 	}
 	f.giveUp(small)
-	_ = sleep(ctx, min(time.Duration(largeBytes)*time.Second/slowestLink, maxSilence)) // ctx ends when the flight lands.
+	_ = sleep(ctx, min(time.Duration(largeBytes)*time.Second/slowestLink, limit)) // ctx ends when the flight lands.
 }
 
 // transfers describes the requests of the batch, unless the flight has landed.
@@ -64,7 +68,7 @@ func (f *flight) transfers() (transfers []transfer) {
 		return nil
 	}
 	for _, q := range f.batch {
-		t := transfer{request: q, bytes: q.size()}
+		t := transfer{request: q, bytes: q.size(), repeatBy: q.RepeatBy}
 		if q.AnswerSize != "" {
 			t.answerSize, t.keys = q.AnswerSize, q.Keys()
 		}
