@@ -50,6 +50,7 @@ func newRig(t *testing.T, kind redistest.Kind, command string) *rig {
 	load(t, r.admin)
 	r.allow("on", ">secret", "~*", "&*", "+@all")
 	r.store = newStore(t, r.client())
+	redisstore.PostponeChecks(r.store)
 	return r
 }
 
