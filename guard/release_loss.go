@@ -33,8 +33,9 @@ func (c *call) lostAtRelease(l *Lease, err error) *LostError {
 // takenDuringWork reports whether the store shows a later holder that came in before c's work ended. It asks once,
 // within the time limit of the release.
 func (c *call) takenDuringWork(l *Lease) bool {
-	inspector, ok := As[Inspector](c.guard.store)
-	if !ok {
+	inspector, canInspect := As[Inspector](c.guard.store)
+	ages, statesTolerance := As[interface{ AgeTolerance() time.Duration }](c.guard.store)
+	if !canInspect || !statesTolerance {
 		return false
 	}
 	ended := c.began.Add(c.ended)
@@ -43,16 +44,14 @@ func (c *call) takenDuringWork(l *Lease) bool {
 	var holders []State
 	var tolerance time.Duration
 	contain("the store", func() {
-		if store, ok := As[interface{ AgeTolerance() time.Duration }](c.guard.store); ok {
-			tolerance = store.AgeTolerance()
-		}
+		tolerance = ages.AgeTolerance()
 		holders, _, _ = inspector.Inspect(ctx, c.name) // Without an answer there is no proof.
 	})
 	return slices.ContainsFunc(holders, func(h State) bool {
 		isLaterHolder := h.Token > c.token() && h.Places == 0 && !h.Rests
-		datedByStore := !h.Time.IsZero() // On etcd the age depends on the holder's clock, and can include its wait.
+		datedByStore := !h.Time.IsZero() // Otherwise the age may depend on the holder's clock.
 		age, _ := h.HeldFor()
-		cameBefore := Until(ended, age-tolerance).After(time.Now()) // Until allows for the drift of the clocks.
+		cameBefore := Until(ended, max(age-tolerance, 0)).After(time.Now()) // Until allows for the drift of the clocks.
 		return isLaterHolder && datedByStore && cameBefore
 	})
 }

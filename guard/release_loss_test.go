@@ -107,3 +107,23 @@ func TestALateReleaseDoesNotTakeASuccessorForASecondHolder(t *testing.T) {
 		})
 	}
 }
+
+// A custom store need not have exact ages, so they count only if it states their tolerance.
+func TestALateReleaseIgnoresTheAgesOfAStoreWithoutATolerance(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := newMisreporting()
+		s.show = func(_ context.Context, h *guard.State) { h.Age += time.Second }
+		s.release = func(ctx context.Context, l guard.Lease) error {
+			if err := s.Store.Release(ctx, l); err != nil {
+				return err
+			}
+			rival(t, s.Store, "x", time.Minute)
+			return hang(ctx)
+		}
+		custom := struct {
+			guard.Store
+			guard.Inspector
+		}{s, s}
+		require.NoError(t, guard.Do(t.Context(), newGuard(t, custom).Name("x"), nothing))
+	})
+}

@@ -83,3 +83,58 @@ func TestAHolderIsAsOldAsItsMajority(t *testing.T) {
 		assert.Equal(t, time.Second, holder.Age)
 	})
 }
+
+func TestALateReleaseTrustsAgesOnlyIfAllNodesStateATolerance(t *testing.T) {
+	hidden := memstore.New()
+	custom := struct {
+		guard.Store
+		guard.Inspector
+	}{hidden, hidden}
+	for title, tc := range map[string]struct {
+		third guard.Store
+		want  error
+	}{
+		"all do":       {third: memstore.New(), want: guard.ErrLost},
+		"one does not": {third: custom},
+	} {
+		t.Run(title, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				q, err := redlock.New([]guard.Store{memstore.New(), memstore.New(), tc.third})
+				require.NoError(t, err)
+				lock, err := guard.Acquire(t.Context(), newGuard(t, &overtaken{Store: q}).Name("x"))
+				require.NoError(t, err)
+				time.Sleep(time.Second)
+				require.ErrorIs(t, lock.Release(), tc.want)
+			})
+		})
+	}
+}
+
+// overtaken is a layer that loses its lease to another holder at once, and fails its first release.
+type overtaken struct {
+	guard.Store
+	failed bool
+}
+
+func (o *overtaken) Unwrap() guard.Store { return o.Store }
+
+func (o *overtaken) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
+	l, err := o.Store.Acquire(ctx, r)
+	if err != nil {
+		return l, err
+	}
+	if err = o.Store.Release(ctx, l); err != nil {
+		return l, err
+	}
+	r.Owner = "another"
+	_, err = o.Store.Acquire(ctx, r)
+	return l, err
+}
+
+func (o *overtaken) Release(ctx context.Context, l guard.Lease) error {
+	if !o.failed {
+		o.failed = true
+		return guard.ErrUnavailable
+	}
+	return o.Store.Release(ctx, l)
+}
