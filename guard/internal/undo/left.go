@@ -1,0 +1,52 @@
+package undo
+
+import (
+	"slices"
+	"time"
+)
+
+// This file remembers the names that the Queue could not release, so that Close can report them.
+
+// keptLeftovers is how many leftovers a Queue keeps at least before Close. It keeps twice as many at most, so that
+// it rarely has to sort them.
+const keptLeftovers = MaxPending
+
+// leftover is a name that may stay taken until a time, because its release was dropped or rejected.
+type leftover struct {
+	name  string
+	until time.Time
+}
+
+// Left returns the names that may still be taken although the Queue no longer releases them. After a very large
+// outage it omits some, but never the one that may stay taken longest.
+func (q *Queue) Left() (names []string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	now := time.Now()
+	for _, l := range q.left {
+		if now.Before(l.until) {
+			names = append(names, l.name)
+		}
+	}
+	return names
+}
+
+// drop ends the attempts for e early. Its name is reported for as long as they would have gone on. Queue.mu is held.
+func (q *Queue) drop(e entry) {
+	until := e.expires
+	if q.needsExtension(e) {
+		until = until.Add(q.config.LateFor)
+	}
+	q.noteLeft(e.Name, until)
+}
+
+// noteLeft records that name may stay taken until that time. Queue.mu is held.
+func (q *Queue) noteLeft(name string, until time.Time) {
+	q.left = append(q.left, leftover{name, until})
+	if len(q.left) < 2*keptLeftovers || q.isClosed() { // After Close the releases that remain bound the list.
+		return
+	}
+	// Forgetting the oldest instead would let many short leases hide a long one.
+	slices.SortFunc(q.left, func(a, b leftover) int { return b.until.Compare(a.until) })
+	q.left = slices.Delete(q.left, keptLeftovers, len(q.left))
+}

@@ -1,0 +1,74 @@
+package guard_test
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+)
+
+// callDuringOutage makes calls for different names that the store does not answer, and then ends the outage.
+func callDuringOutage(t *testing.T, g *guard.Guard, store *faults, calls int) {
+	store.mode.Store(frozen)
+	defer store.mode.Store(passes)
+	var all sync.WaitGroup
+	for i := range calls {
+		all.Go(func() {
+			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+			defer cancel()
+			assert.ErrorIs(t, guard.Do(ctx, g.Name("order", strconv.Itoa(i)), nothing), context.DeadlineExceeded)
+		})
+		time.Sleep(time.Millisecond)
+	}
+	all.Wait()
+}
+
+// A Guard repeats 10,000 releases and drops the others. It used to report their names for the rest of its life.
+func TestShutdownReportsAnOutageOnlyWhileItsRequestsMayArrive(t *testing.T) {
+	for _, tc := range []struct {
+		calls int
+		after time.Duration
+		want  error
+	}{
+		{calls: 9000, after: time.Second},
+		{calls: 11_000, after: 14 * time.Minute, want: guard.ErrUnavailable},
+		{calls: 11_000, after: 15 * time.Minute},
+	} {
+		t.Run(fmt.Sprint(tc.after, " after ", tc.calls, " calls"), func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				store := newFaults()
+				g := newGuard(t, store)
+				callDuringOutage(t, g, store, tc.calls)
+				time.Sleep(tc.after)
+				assert.ErrorIs(t, g.Shutdown(t.Context()), tc.want)
+			})
+		})
+	}
+}
+
+func TestARepeatedCloseReportsANameOnlyWhileItIsTaken(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		g := newGuard(t, store, guard.TTL(time.Minute))
+		require.NoError(t, guard.Do(t.Context(), g.Name("a"), func(context.Context) error {
+			store.mode.Store(refuses)
+			return nil
+		}))
+		require.ErrorIs(t, g.Close(t.Context()), guard.ErrUnavailable)
+
+		time.Sleep(50 * time.Second)
+		require.False(t, free(t, store.Store, "a"))
+		require.ErrorIs(t, g.Close(t.Context()), guard.ErrUnavailable)
+
+		time.Sleep(10 * time.Second)
+		require.True(t, free(t, store.Store, "a"))
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
