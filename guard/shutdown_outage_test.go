@@ -31,15 +31,15 @@ func callDuringOutage(t *testing.T, g *guard.Guard, store *faults, calls int) {
 }
 
 // A Guard repeats 10,000 releases and drops the others. It used to report their names for the rest of its life.
-func TestShutdownReportsAnOutageOnlyWhileItsRequestsMayArrive(t *testing.T) {
+func TestShutdownReportsAnOutageOnlyWhileItsNamesMayBeTaken(t *testing.T) {
 	for _, tc := range []struct {
 		calls int
 		after time.Duration
 		want  error
 	}{
 		{calls: 9000, after: time.Second},
-		{calls: 11_000, after: 14 * time.Minute, want: guard.ErrUnavailable},
-		{calls: 11_000, after: 15 * time.Minute},
+		{calls: 11_000, after: 15 * time.Minute, want: guard.ErrUnavailable},
+		{calls: 11_000, after: 15*time.Minute + 30*time.Second}, // The default TTL has passed too.
 	} {
 		t.Run(fmt.Sprint(tc.after, " after ", tc.calls, " calls"), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
@@ -53,21 +53,28 @@ func TestShutdownReportsAnOutageOnlyWhileItsRequestsMayArrive(t *testing.T) {
 	}
 }
 
-func TestARepeatedCloseReportsANameOnlyWhileItIsTaken(t *testing.T) {
+// The store counts a lease's TTL from the arrival of its request, which the network may delay by 15 minutes.
+func TestARepeatedCloseListsANameWhileALateRequestMayHoldIt(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		store := newFaults()
-		g := newGuard(t, store, guard.TTL(time.Minute))
-		require.NoError(t, guard.Do(t.Context(), g.Name("a"), func(context.Context) error {
-			store.mode.Store(refuses)
-			return nil
-		}))
+		var delayed guard.Request
+		store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+			delayed = r
+			store.mode.Store(frozen)
+			return guard.Lease{}, hang(ctx)
+		}
+		g := newGuard(t, store, guard.TTL(time.Hour), guard.Wait(time.Second))
+		require.ErrorIs(t, guard.Do(t.Context(), g.Name("a"), nothing), guard.ErrUnavailable)
 		require.ErrorIs(t, g.Close(t.Context()), guard.ErrUnavailable)
 
-		time.Sleep(50 * time.Second)
+		time.Sleep(14 * time.Minute)
+		_, err := store.Store.Acquire(t.Context(), delayed)
+		require.NoError(t, err)
+		time.Sleep(59 * time.Minute)
 		require.False(t, free(t, store.Store, "a"))
 		require.ErrorIs(t, g.Close(t.Context()), guard.ErrUnavailable)
 
-		time.Sleep(10 * time.Second)
+		time.Sleep(2 * time.Minute)
 		require.True(t, free(t, store.Store, "a"))
 		require.NoError(t, g.Close(t.Context()))
 	})

@@ -31,13 +31,11 @@ func (q *Queue) Left() (names []string) {
 	return names
 }
 
-// drop ends the attempts for e early. Its name is reported for as long as they would have gone on. Queue.mu is held.
+// drop ends the attempts for e early. No release will stop a delayed acquisition or renewal of its owner now, and
+// the store counts the TTL from the arrival of that request. Queue.mu is held.
 func (q *Queue) drop(e entry) {
-	until := e.expires
-	if q.needsExtension(e) {
-		until = until.Add(q.config.LateFor)
-	}
-	q.noteLeft(e.Name, until)
+	lastArrival := e.Since.Add(q.config.LateFor)
+	q.noteLeft(e.Name, lastArrival.Add(e.TTL))
 }
 
 // noteLeft records that name may stay taken until that time. Queue.mu is held.

@@ -37,14 +37,14 @@ func (q *rig) reject(n int, lasting time.Duration) {
 
 func TestADroppedReleaseIsReportedWhileItsOwnerMayHaveTheName(t *testing.T) {
 	for cause, drop := range map[string]func(*rig, undo.Release){"a full list": (*rig).overflow, "Close": (*rig).closeWith} {
-		for owner, lasts := range map[string]time.Duration{"granted": ttl, "unconfirmed": lateFor, "late": ttl + lateFor} {
+		for _, owner := range []string{"granted", "unconfirmed"} {
 			withQueue(t, func(t *testing.T, q *rig) {
 				r := q.silent(owner)
 				r.Granted = owner != "unconfirmed"
 				drop(q, r)
-				time.Sleep(lasts - 1)
+				time.Sleep(lateFor + ttl - time.Nanosecond)
 				assert.Equal(t, []string{owner}, q.Left(), "dropped by %s", cause)
-				time.Sleep(1)
+				time.Sleep(time.Nanosecond)
 				assert.Empty(t, q.Left(), "dropped by %s", cause)
 			})
 		}
