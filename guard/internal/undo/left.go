@@ -7,8 +7,8 @@ import (
 
 // This file remembers the names that the Queue could not release, so that Close can report them.
 
-// keptLeftovers is how many leftovers a Queue keeps at least before Close. It keeps twice as many at most, so that
-// it rarely has to sort them.
+// keptLeftovers is the length to which the list of leftovers is cut. That happens only when the list has grown to
+// twice this length, so that it rarely has to be sorted.
 const keptLeftovers = MaxPending
 
 // leftover is a name that may stay taken until a time, because its release was dropped or rejected.
