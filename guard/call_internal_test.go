@@ -12,3 +12,8 @@ import (
 func TestACallStaysInItsSizeClass(t *testing.T) {
 	assert.LessOrEqual(t, int(reflect.TypeFor[call]().Size())+8, 768)
 }
+
+// A waiter fills its size class too. One more word would cost 16 bytes for each call that waits.
+func TestAWaiterStaysInItsSizeClass(t *testing.T) {
+	assert.LessOrEqual(t, int(reflect.TypeFor[waiter]().Size()), 128)
+}

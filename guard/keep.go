@@ -40,22 +40,6 @@ type run struct {
 	n    int
 }
 
-// mayKeep reports whether c's options allow that its lease outlasts its work.
-func (c *call) mayKeep() bool {
-	p := &c.guard.policy
-	return p.keep > 0 && !p.fair && p.places == 0 && !c.plan.ownLease
-}
-
-// waitForKeeper lets a call that does not wait do so for a moment if the name may only be kept: its
-// holder lets go now, unless it works.
-func (c *call) waitForKeeper(held *HeldError) {
-	if !held.Kept || c.wait != 0 || c.plan.outage > 0 {
-		return
-	}
-	trip := time.Since(c.began)
-	c.wait, c.atOnce = min(trip+max(keptWait, 4*trip), tryLimit), true
-}
-
 // take lets c have the lease that q keeps. One that does not suit c goes back.
 func (q *queue) take(c *call) bool {
 	if q.kept == nil || !q.kept.free {

@@ -1,0 +1,141 @@
+package guard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"strings"
+	"time"
+)
+
+// demand is what a caller wants: which lease, and how long it waits for it. It is all that a [waiter] sees
+// of its call. It knows no phase, queue or lease.
+type demand struct {
+	// These are set before the call leaves phaseNew. From then on any goroutine may read them.
+	guard *Guard          // It has the call's options.
+	name  string          // It is the name of the lock.
+	ctx   context.Context // It is the caller's context, as the observers have changed it.
+	began time.Time       // The call was made then, and its limits count from then.
+	plan  *plan           // It has what the verb asks for beside the options.
+
+	// Guard.mu protects these. They no longer change once the call works or is refused.
+	wait     time.Duration // The call waits this long for a holder to leave: -1 is no limit, and 0 is not at all.
+	atOnce   bool          // A refusal is no timeout, since the call may not wait, or waits only for a kept lease.
+	attempts int32         // This many requests were sent for the call.
+}
+
+// queues reports whether d takes a position in the store's queue.
+func (d *demand) queues() bool { return d.wait != 0 && !d.atOnce }
+
+// request returns what d asks the store for. Guard.mu is held.
+func (d *demand) request(owner string) Request {
+	g := d.guard
+	expectsToKeep := d.mayKeep() && g.runs[d.name].n >= keepFrom-1
+	return Request{
+		Name:   d.name,
+		Owner:  owner,
+		TTL:    g.policy.ttl,
+		Label:  g.policy.label,
+		Trace:  d.trace(),
+		Queue:  d.queues(),
+		Places: g.policy.places,
+		Keep:   expectsToKeep,
+		Floor:  g.floors[d.name],
+	}
+}
+
+// wants reports whether r asks for what d needs. Label and trace may differ: they
+// only say who asked first. A leader needs its own label, since followers find it by that.
+func (d *demand) wants(r Request) bool {
+	if r.Owner == "" {
+		return false
+	}
+	p := &d.guard.policy
+	sameKind := r.TTL == p.ttl && r.Places == p.places && r.Queue == d.queues()
+	keepSuits := !r.Keep || d.mayKeep()
+	labelSuits := !d.plan.ownLabel || r.Label == p.label
+	return sameKind && keepSuits && labelSuits
+}
+
+// trace returns Request.Trace for d.
+func (d *demand) trace() string {
+	if d.plan.tagged {
+		return traceTag + cmp.Or(strings.TrimPrefix(traceOf(d.ctx), "00-"), "--")
+	}
+	return traceOf(d.ctx)
+}
+
+// mayKeep reports whether d's options allow that its lease outlasts its work.
+func (d *demand) mayKeep() bool {
+	p := &d.guard.policy
+	servesOneCall := p.fair || p.places > 0 || d.plan.ownLease
+	return p.keep > 0 && !servesOneCall
+}
+
+// waitForKeeper lets a call that does not wait do so for a moment if the name may only be kept: its
+// holder lets go now, unless it works.
+func (d *demand) waitForKeeper(held *HeldError) {
+	hasOwnWait := d.wait != 0 || d.plan.outage > 0
+	if !held.Kept || hasOwnWait {
+		return
+	}
+	trip := time.Since(d.began)
+	d.wait, d.atOnce = min(trip+max(keptWait, 4*trip), tryLimit), true
+}
+
+// exceeds reports whether MaxWaiters forbids d to wait for a holder behind so many others.
+func (d *demand) exceeds(ahead int) bool {
+	most := d.guard.policy.maxWaiters
+	return most > 0 && ahead >= most
+}
+
+// patience is how long the store may take to answer, counted from d.began.
+func (d *demand) patience() time.Duration {
+	if d.wait == 0 {
+		return max(tryLimit, d.plan.outage)
+	}
+	return d.wait
+}
+
+// repeat is when an unanswered request is sent again. A plan's short limit grows with the store's
+// latency and with the time already spent, since one request may take several round trips.
+func (d *demand) repeat() time.Duration {
+	if d.plan.repeat == 0 {
+		return answerIn
+	}
+	return d.guard.health.Limit(min(d.plan.repeat+time.Since(d.began), answerIn))
+}
+
+// content reports whether d goes without the lease after an answer that may change.
+func (d *demand) content(answer error) bool {
+	waitsForStore := d.plan.outage > 0 && !errors.Is(answer, ErrHeld)
+	waits := d.wait != 0 || waitsForStore
+	return !waits || d.settledBy(answer)
+}
+
+// settledBy reports whether answer shows a cool-down that is all that the caller needs.
+func (d *demand) settledBy(answer error) bool {
+	held, ok := errors.AsType[*HeldError](answer)
+	return ok && d.plan.settles != nil && d.plan.settles(held.State)
+}
+
+// explain turns an answer of the store into an error of d, with the time that d has spent.
+func (d *demand) explain(answer error) error {
+	if held, refused := errors.AsType[*HeldError](answer); refused {
+		return d.heldBy(held.State)
+	}
+	if again(answer) {
+		return d.guard.outage(d.name, d.began, answer)
+	}
+	return answer
+}
+
+// heldBy returns the error of a call that holder has kept out.
+func (d *demand) heldBy(holder State) *HeldError {
+	held := &HeldError{State: holder, Waited: time.Since(d.began), Attempts: int(d.attempts)}
+	held.fillServerTime()
+	return held
+}
+
+// closedError returns the error of a call whose wait Close or Shutdown has ended.
+func (d *demand) closedError() error { return &endedError{d.name, []error{ErrClosed}} }
