@@ -78,7 +78,9 @@ func finishAll(calls []*call, returned bool, workErr error) error {
 	var releases sync.WaitGroup
 	var inner chan struct{} // Observers see the calls end from the inside out.
 	for i, c := range slices.Backward(calls) {
-		c.returned, c.finished = returned, returned && workErr == nil
+		if returned {
+			c.exit = exitOf(workErr)
+		}
 		finished := make(chan struct{})
 		if c.seen != nil {
 			c.seen.inner, inner = inner, finished

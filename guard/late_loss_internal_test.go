@@ -39,3 +39,28 @@ func TestALateReportOfALossDoesNotBlockTheNextLease(t *testing.T) {
 		assert.Zero(t, time.Since(start))
 	})
 }
+
+// countingRenewals is a granting store that counts the renewals that reach it.
+type countingRenewals struct {
+	granting
+	renewals int
+}
+
+func (s *countingRenewals) Renew(ctx context.Context, l Lease) (Lease, error) {
+	s.renewals++
+	return s.granting.Renew(ctx, l)
+}
+
+// The renewal of a forfeited lease may start when its call is already asking for another, and has none to send.
+func TestALateRenewalSendsNoEmptyLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &countingRenewals{}
+		g, err := New(store)
+		require.NoError(t, err)
+		over := false
+		store.first = func() { _, over, _ = g.alone["x"].Renew(t.Context()) }
+		require.NoError(t, Do(t.Context(), g.Name("x"), func(context.Context) error { return nil }))
+		assert.True(t, over)
+		assert.Zero(t, store.renewals)
+	})
+}
