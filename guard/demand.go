@@ -20,7 +20,7 @@ type demand struct {
 
 	// Guard.mu protects these. They no longer change once the call works or is refused.
 	wait     time.Duration // The call waits this long for a holder to leave: -1 is no limit, and 0 is not at all.
-	atOnce   bool          // A refusal is no timeout, since the call may not wait, or waits only for a kept lease.
+	atOnce   bool          // A refusal is no timeout: the queue has turned the call away, or [demand.waitForKeeper] has set wait.
 	attempts int32         // This many requests were sent for the call.
 }
 
@@ -72,8 +72,8 @@ func (d *demand) mayKeep() bool {
 	return p.keep > 0 && !servesOneCall
 }
 
-// waitForKeeper lets a call that does not wait do so for a moment if the name may only be kept: its
-// holder lets go now, unless it works.
+// waitForKeeper gives a short wait to a call that has none, if a kept lease has refused it. The holder
+// releases such a lease now, unless work is running under it.
 func (d *demand) waitForKeeper(held *HeldError) {
 	hasOwnWait := d.wait != 0 || d.plan.outage > 0
 	if !held.Kept || hasOwnWait {
@@ -97,8 +97,8 @@ func (d *demand) patience() time.Duration {
 	return d.wait
 }
 
-// repeat is when an unanswered request is sent again. A plan's short limit grows with the store's
-// latency and with the time already spent, since one request may take several round trips.
+// repeat returns how long a request may go unanswered before it is sent again. A limit from plan.repeat grows
+// with the store's latency and with the time already spent, since one request may take several round trips.
 func (d *demand) repeat() time.Duration {
 	if d.plan.repeat == 0 {
 		return answerIn
@@ -106,7 +106,7 @@ func (d *demand) repeat() time.Duration {
 	return d.guard.health.Limit(min(d.plan.repeat+time.Since(d.began), answerIn))
 }
 
-// content reports whether d goes without the lease after an answer that may change.
+// content reports whether d goes without the lease after a refusal or an outage.
 func (d *demand) content(answer error) bool {
 	waitsForStore := d.plan.outage > 0 && !errors.Is(answer, ErrHeld)
 	waits := d.wait != 0 || waitsForStore
