@@ -44,7 +44,7 @@ func Do(ctx context.Context, n Name, fn func(context.Context) error) error {
 	if fn == nil {
 		return invalid("Do: the function is nil")
 	}
-	return do(ctx, n, n.waits(), plainLock, fn)
+	return do(ctx, n, n.waits(), plainWork, fn)
 }
 
 func do(ctx context.Context, n Name, wait time.Duration, p *plan, fn func(context.Context) error) error {

@@ -84,6 +84,7 @@ func (q *queue) askTogether(ctx context.Context, requests []Request) {
 
 // admitFirst gives a permit to the first call, which keeps the order of arrival. Guard.mu is held.
 func (q *queue) admitFirst(r Request, g grant) bool {
+	q.passOverLateCalls()
 	c := q.first()
 	if c == nil || g.lease.Places == 0 || g.term.Over(renew.Now()) {
 		return false

@@ -157,7 +157,7 @@ func (r *replica) remaining(rec record, target time.Time) (pause time.Duration, 
 func (r *replica) amend(ctx context.Context) (saved bool) {
 	a, wait := r.unsaved, min(2*time.Second+4*r.trip, patience)
 	// Whatever fails here, the caller reports the error of the first try.
-	_ = guard.Do(ctx, waitingFor(r.name, wait), func(ctx context.Context) error {
+	_ = doLocked(ctx, waitingFor(r.name, wait), func(ctx context.Context) error {
 		rec, err := r.load(ctx)
 		saved = err == nil && a.fits(rec) && r.commit(ctx, a.record, r.unconfirmed) == nil
 		return nil

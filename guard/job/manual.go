@@ -65,7 +65,7 @@ func runByHand(ctx context.Context, n guard.Name, fn func(context.Context, time.
 		return err
 	}
 	var res result
-	do := guard.Do
+	do := doLocked
 	if repeat {
 		do = doOnJob
 	}

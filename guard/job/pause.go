@@ -99,7 +99,7 @@ func doOnJob(ctx context.Context, n guard.Name, fn func(context.Context) error) 
 			giveUp(rec.errNoJob(n))
 		}
 	})
-	return guard.Do(waiting, n, func(ctx context.Context) error {
+	return doLocked(waiting, n, func(ctx context.Context) error {
 		endRead()
 		return fn(ctx)
 	})

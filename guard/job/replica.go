@@ -207,7 +207,7 @@ func (r *replica) lock(ctx context.Context, seen record) result {
 		n = waitingFor(r.name, patience).With(guard.Standby())
 	}
 	res, entered := result{record: seen}, false
-	err := guard.Do(ctx, n, func(ctx context.Context) error {
+	err := doLocked(ctx, n, func(ctx context.Context) error {
 		entered = true
 		res = r.hold(ctx, func(rec record, now time.Time) (decision, error) { return r.decide(rec, now), nil })
 		return res.runErr
@@ -216,6 +216,11 @@ func (r *replica) lock(ctx context.Context, seen record) result {
 		res.err = err
 	}
 	return res
+}
+
+// doLocked is [guard.Do] for the lock of a job, whose calls keep their turn in an overload.
+func doLocked(ctx context.Context, n guard.Name, fn func(context.Context) error) error {
+	return guard.Do(runs.WithJobLock(ctx, n.String()), n, fn)
 }
 
 // waitingFor returns n with a wait of d, which no schedule of the program ends early or sleeps through.

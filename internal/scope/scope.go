@@ -27,6 +27,17 @@ func Progressed(ctx context.Context) bool {
 	return progressed
 }
 
+// GaveUpKey is the key under which package guard offers the flag that [NoteGaveUp] sets.
+type GaveUpKey struct{ Key }
+
+// NoteGaveUp says that the work that got ctx is unfinished, although it will return nil. That only helps its lock
+// to recognize an overload, and changes no result. Call it on the goroutine of the work.
+func NoteGaveUp(ctx context.Context) {
+	if gaveUp, ok := ctx.Value(GaveUpKey{}).(*bool); ok {
+		*gaveUp = true
+	}
+}
+
 type requestKey struct{ Key }
 
 // WithRequest returns a context whose work a shutdown reports under the given route or method. The name may be

@@ -5,6 +5,8 @@ import (
 	"io"
 	"maps"
 	"net/http"
+
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // exchange is one run of a handler under [New], whose response is held back until its outcome is known.
@@ -45,7 +47,15 @@ func (x *exchange) run(ctx context.Context) error {
 	if x.unfinished != nil {
 		return x.unfinished.cause // Work around the route must not take a deadline for a lost lock.
 	}
+	if x.aborted || saysUnfinished(x.out.status) {
+		scope.NoteGaveUp(ctx)
+	}
 	return nil
+}
+
+// saysUnfinished reports whether status is one with which handlers answer a request whose context has ended.
+func saysUnfinished(status int) bool {
+	return status == http.StatusRequestTimeout || status == statusClientGone || status >= http.StatusInternalServerError
 }
 
 // answer sends or retracts the response of a handler that has run. err is what the lock has made of run's error.

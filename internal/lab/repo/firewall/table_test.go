@@ -33,6 +33,7 @@ var table = []row{
 	{"guard", "guard/internal/... internal/advice internal/runs internal/scope fence retry internal/untraced" + backoff + system, "closures know stores through Store alone; no client, no telemetry, no transport"},
 	{"guard/internal/renew", "internal/jitter internal/untraced" + system, "it knows no store and no line"},
 	{"guard/internal/health", "", "it judges times and knows no store"},
+	{"guard/internal/collapse", "", "it judges times and knows no queue"},
 	{"guard/internal/undo", "guard/internal/health internal/untraced", "it repeats functions and knows no store"},
 	{"guard/internal/jsonvalue", "", "it converts values and knows no lock"},
 	{"internal/runs", "fence", "a stored format that guard writes and the tools read"},
