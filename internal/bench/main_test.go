@@ -147,6 +147,7 @@ func smoke(t *testing.T, names []string) []work.Result {
 		{Name: "w11", Do: work.W11, Load: load(work.Shape{Processes: 2, Goroutines: 1, EachOnce: true})},
 		{Name: "w12", Do: work.W12, Load: load(work.Shape{Arrivals: 200, Replicas: 2, One: true, Hold: time.Millisecond, RTT: time.Millisecond})},
 		{Name: "w13", Do: work.W13, Load: load(work.Shape{Goroutines: 2, Replicas: 2, Nodes: 3, One: true, RTT: time.Millisecond})},
+		{Name: "w14", Do: work.W14, Load: load(work.Shape{Arrivals: 20, Replicas: 2, One: true, Hold: time.Millisecond, Deadline: 10 * time.Second, Dur: time.Second})},
 	}, nil)
 	if err != nil {
 		t.Fatal(err)

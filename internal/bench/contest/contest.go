@@ -63,6 +63,24 @@ type Held interface {
 	Lost() bool
 }
 
+// Doer is a Session whose library runs a function under a lock itself.
+type Doer interface {
+	Do(ctx context.Context, name string, work func(context.Context) error) error
+}
+
+// Do runs work under the lock name, as a user of the library would. The release does not end with ctx.
+func Do(ctx context.Context, s Session, name string, work func(context.Context) error) error {
+	if d, ok := s.(Doer); ok {
+		return d.Do(ctx, name, work)
+	}
+	lease, err := s.Acquire(ctx, name)
+	if err != nil {
+		return err
+	}
+	err = work(ctx)
+	return errors.Join(err, lease.Release(context.WithoutCancel(ctx)))
+}
+
 // Pairs is a Session that is only good for pipelines of many names.
 type Pairs interface {
 	// Pairs acquires all names and then releases them.

@@ -16,7 +16,7 @@ import (
 func redsyncs() []Contestant {
 	fast := []redsync.Option{redsync.WithRetryDelay(time.Millisecond), redsync.WithTries(1 << 30)}
 	return []Contestant{
-		redsyncOf("redsync", "w1 w2 w3 w4 w5", "defaults: polls after 50 to 250 ms", 1, goRedisPool),
+		redsyncOf("redsync", "w1 w2 w3 w4 w5 w14", "defaults: polls after 50 to 250 ms", 1, goRedisPool),
 		redsyncOf("redsync-1ms", "w3 w4", "tuned: polls every 1 ms", 1, goRedisPool, fast...),
 		redsyncOf("redsync-rueidis", "w1 w2 w3 w4", "tuned: on rueidis instead of go-redis, polls every 1 ms", 1, rueidisPool, fast...),
 		redsyncOf("redsync-3", "w13", "defaults, on three servers", 3, goRedisPool),

@@ -103,7 +103,7 @@ func (b bar) than(over series) bar {
 
 // otherBars are the goals that the comparison with other libraries does not show.
 func otherBars() []bar {
-	return slices.Concat(w1Bars(), w3Bars(), w4Bars(), w5Bars(), w6Bars(), w7Bars(), w8Bars(), w9Bars(), w10Bars(), w12Bars(), w13Bars())
+	return slices.Concat(w1Bars(), w3Bars(), w4Bars(), w5Bars(), w6Bars(), w7Bars(), w8Bars(), w9Bars(), w10Bars(), w12Bars(), w13Bars(), w14Bars())
 }
 
 // w1Bars count round trips, which are a property of the protocol and do not depend on the machine.
@@ -283,6 +283,19 @@ func w13Bars() []bar {
 		neverAbove(of(eighty, "", "max ms"), 5000),
 		atLeast("W13 "+eighty+": pairs/s, × that of 8", of(eighty, "", "pairs/s"), 0.8).than(of(eight, "", "pairs/s")),
 	)
+}
+
+// overloaded is a goal for the useful work of W14 at a multiple of the lock's capacity, as a ratio to that of the best peer.
+func overloaded(name string, times int, least float64) bar {
+	shape := fmt.Sprintf("%d arrivals a second on 3 replicas, one name, held 100ms, deadline 2s", 10*times)
+	s := series{"w14", shape, "holdfast", "finished/s"}
+	return atLeast(fmt.Sprintf("%s %d times its capacity, finished/s, × %s", name, times, bestPeer), s, least).than(by(s, bestPeer))
+}
+
+// w14Bars are what holdfast must keep in an overload. peerBars has the higher goals for the same loads.
+func w14Bars() []bar {
+	const name = "W14 minimum: a lock at"
+	return []bar{overloaded(name, 2, 0.85), overloaded(name, 5, 0.85), overloaded(name, 10, 0.85)}
 }
 
 // ofThisRun returns those of the bars whose workload was run.

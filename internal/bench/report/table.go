@@ -48,6 +48,7 @@ var tables = []table{
 	{"w13", "W13: one name on three servers across a link", "holdfast", []string{
 		"p99 ms", "p50 ms", "max ms", "pairs/s", "commands/pair", "client CPU µs", "two holders",
 	}},
+	{"w14", "W14: an overloaded lock", "redsync", []string{"finished/s", "useful %", "cancelled", "p50 ms", "two holders", "errors"}},
 }
 
 func (p *Page) table(t table) string {

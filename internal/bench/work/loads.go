@@ -96,6 +96,15 @@ func contendedRedlock(reps int) Workload {
 	return Workload{"w13", W13, Load{Reps: reps, Dur: 3 * time.Second, Shapes: shapes}}
 }
 
+// overloadedLock is W14, at 2, 5 and 10 times the ten calls a second that the lock can serve.
+func overloadedLock() Workload {
+	var shapes []Shape
+	for _, rate := range []int{20, 50, 100} {
+		shapes = append(shapes, Shape{Arrivals: rate, Replicas: 3, One: true, Hold: 100 * ms, Deadline: 2 * time.Second})
+	}
+	return Workload{"w14", W14, Load{Reps: 3, Dur: time.Minute, Shapes: shapes}}
+}
+
 // The ratios of W1 and W2 vary by about 0.1 on two cores, so even a quick run takes the median of 21
 // repetitions. One goroutine is the load of W1, and has no goal in W2.
 func oneCaller() Workload { return Workload{"w1", W1, Load{Reps: 21, Dur: 100 * ms}} }
@@ -104,7 +113,7 @@ func manyNames() Workload {
 	return Workload{"w2", W2, Load{Reps: 21, Dur: 100 * ms, Shapes: append([]Shape{{Goroutines: 1, Reps: 3}}, judgedNames...)}}
 }
 
-// Full is what takes about 40 minutes on two cores and one server.
+// Full is what takes about 43 minutes on two cores and one server.
 func Full() []Workload {
 	return []Workload{
 		oneCaller(),
@@ -129,6 +138,7 @@ func Full() []Workload {
 		{"w11", W11, Load{Reps: 5, Dur: 3 * time.Second, Shapes: mysqlProcesses}},
 		acrossALink(21, 3),
 		contendedRedlock(5),
+		overloadedLock(),
 	}
 }
 
@@ -164,6 +174,7 @@ func Quick() []Workload {
 		{"w11", W11, Load{Reps: 1, Dur: 3 * time.Second, Shapes: mysqlProcesses}},
 		acrossALink(9, 3),
 		contendedRedlock(3),
+		overloadedLock(),
 	}
 }
 

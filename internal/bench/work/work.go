@@ -47,8 +47,10 @@ type Load struct {
 type Shape struct {
 	Processes, Goroutines, Leases int
 
-	Arrivals int // In W12, this many calls a second arrive at random, in place of goroutines in a loop.
-	Replicas int // In W12, the calls are spread over this many clients.
+	Arrivals int // In W12 to W14, this many calls a second arrive at random, in place of goroutines in a loop.
+	Replicas int // In W12 to W14, the calls are spread over this many clients.
+
+	Deadline time.Duration // In W14, each call has this long for its wait and its work.
 
 	Nodes  int  // W13 uses this many servers.
 	Frozen bool // The last of them is frozen.
@@ -94,6 +96,9 @@ func (s Shape) String() string {
 	}
 	if s.Hold > 0 {
 		text += fmt.Sprintf(", held %v", s.Hold)
+	}
+	if s.Deadline > 0 {
+		text += fmt.Sprintf(", deadline %v", s.Deadline)
 	}
 	if s.Frozen {
 		text += fmt.Sprintf(", 1 of %d frozen", s.Nodes)
