@@ -18,6 +18,10 @@ import (
 // afterwards a context from [Detach]. The values of ctx may be read for a moment after Do has returned, so
 // ctx must not be reused, as a *gin.Context is. With gin, pass the context of the request.
 //
+// If a lock gets more calls than it can serve, and keeps being granted to calls whose deadline then cancels their
+// work, it passes over those that have too little time left. Such a call does not run, and ends at its own limit as
+// any other wait does. [Fair] turns that off. A [Wait] of half the timeout prevents the situation.
+//
 // If the lease was lost while fn ran, Do returns fn's error joined with an [ErrLost]. If fn
 // succeeded and its lease stood, Do returns nil, even if the release could not be confirmed:
 // the work is done, and the lease ends by itself.

@@ -21,6 +21,9 @@ type Option func(*route)
 // longer than nine tenths of what is left of its context's deadline or until half of
 // the server's WriteTimeout is over, so that the answer can still be sent. The same is true of
 // ReadTimeout if the handler has yet to read the body over HTTP/1.1. It panics if d is negative.
+//
+// Set it to half of the clients' timeout, which a request does not carry. Otherwise an overloaded route starts
+// its handlers just before their clients hang up.
 func MaxWait(d time.Duration) Option {
 	if d < 0 {
 		panic(fmt.Sprintf("httpguard: MaxWait(%v): want 0 or more", d))
