@@ -36,7 +36,7 @@ func (q *queue) recordTurn(c *call) {
 		return
 	}
 	deadline, counts := c.workDeadline()
-	if !counts || c.lost != nil {
+	if !counts {
 		return
 	}
 	if q.histories == nil {

@@ -138,10 +138,10 @@ func TestNoCallIsPassedOver(t *testing.T) {
 		load peak.Load
 		verb peak.Verb
 	}{
-		"below capacity":                      {peak.Load{Times: 0.8, Lasts: long, Replicas: 1, Vary: exponentialWork}, guard.Do},
-		"below capacity, with slow work":      {peak.Load{Times: 0.8, Lasts: long, Vary: rareSlowWork}, guard.Do},
-		"in bursts":                           {peak.Load{Times: 0.5, Burst: 2 * time.Second}, guard.Do},
-		"in bursts on one replica":            {peak.Load{Times: 0.5, Burst: 2 * time.Second, Replicas: 1, Vary: exponentialWork}, guard.Do},
+		"below capacity":                 {peak.Load{Times: 0.8, Lasts: long, Replicas: 1, Vary: exponentialWork}, guard.Do},
+		"below capacity, with slow work": {peak.Load{Times: 0.8, Lasts: long, Vary: rareSlowWork}, guard.Do},
+		"in bursts":                      {peak.Load{Times: 0.5, Burst: 2 * time.Second}, guard.Do},
+		"in bursts on one replica":       {peak.Load{Times: 0.5, Burst: 2 * time.Second, Replicas: 1, Vary: exponentialWork}, guard.Do},
 		"if the work ignores its context":     {overload(everyCall(func(c *peak.Call) { c.Tail = c.Takes })), guard.Do},
 		"if the work runs until its deadline": {endless, guard.Do},
 		"if such work returns nil": {endless, func(ctx context.Context, n guard.Name, work func(context.Context) error) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/peak"
 	"github.com/holdfast-go/holdfast/retry"
 )
@@ -29,9 +30,9 @@ func workFor(d time.Duration) func(context.Context) error {
 	}
 }
 
-// overloadUntilCollapse sends calls for the name "x". It returns a holder that nobody waits for, and that keeps
-// the queue from being removed.
-func overloadUntilCollapse(t *testing.T, g *guard.Guard) *guard.Lock {
+// overloadUntilCollapse sends calls with these options for the name "x". It returns an exclusive holder that nobody
+// waits for, and that keeps the queue from being removed.
+func overloadUntilCollapse(t *testing.T, g *guard.Guard, options ...guard.Option) *guard.Lock {
 	t.Helper()
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -39,7 +40,7 @@ func overloadUntilCollapse(t *testing.T, g *guard.Guard) *guard.Lock {
 		calls.Go(func() {
 			ctx, cancel := context.WithTimeout(t.Context(), peak.Timeout)
 			defer cancel()
-			_ = guard.Do(ctx, g.Name("x"), workFor(peak.Work))
+			_ = guard.Do(ctx, g.With(options...).Name("x"), workFor(peak.Work))
 		})
 		time.Sleep(17 * time.Millisecond)
 	}
@@ -172,12 +173,16 @@ func TestAShortWaitEndsTheCollapse(t *testing.T) {
 
 func TestTheLeaseNamesTheCallThatRunsAndNotOneThatIsPassedOver(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		g := newGuard(t, newFaults().Store)
+		store := memstore.New()
+		g := newGuard(t, store)
 		holder := overloadUntilCollapse(t, g)
+		time.Sleep(time.Second) // The lease is then too old for a hand-off.
+		elsewhere := startTimedCall(t.Context(), newGuard(t, store).Name("x"), passedAfter)
 		late := startTimedCall(guard.WithTrace(t.Context(), "late"), g.Name("x"), 0)
-		time.Sleep(passedAfter)
-		next := startTimedCall(guard.WithTrace(t.Context(), "next"), g.Name("x"), peak.Work)
 		require.NoError(t, holder.Release())
+		time.Sleep(time.Second)
+		next := startTimedCall(guard.WithTrace(t.Context(), "next"), g.Name("x"), peak.Work)
+		elsewhere.wait()
 		synctest.Wait()
 
 		state, _, err := guard.Holder(t.Context(), g.Name("x"))
@@ -185,6 +190,48 @@ func TestTheLeaseNamesTheCallThatRunsAndNotOneThatIsPassedOver(t *testing.T) {
 		assert.Equal(t, "next", state.Trace)
 		late.wait()
 		next.wait()
+		assert.False(t, late.ran)
+	})
+}
+
+func TestALateCallIsPassedOverInABatchOfPermits(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		g := newGuard(t, newFaults())
+		holder := overloadUntilCollapse(t, g, guard.AtMost(1))
+		n := g.With(guard.AtMost(10)).Name("x")
+		var patient sync.WaitGroup
+		for range 3 { // The third grant in a row is part of a batch.
+			patient.Go(func() { assert.NoError(t, guard.Do(t.Context(), n, nothing)) })
+		}
+		synctest.Wait()
+		late := startTimedCall(t.Context(), n, 0)
+		time.Sleep(passedAfter)
+		next := startTimedCall(t.Context(), n, 0)
+		require.NoError(t, holder.Release())
+		patient.Wait()
+		late.wait()
+		next.wait()
+		assert.False(t, late.ran)
+		assert.NoError(t, next.err)
+	})
+}
+
+// With Wait, a Backoff starts again as long as the Guard gets turns.
+func TestACallThatIsPassedOverOutlastsItsBackoffOnARedlock(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const limit = peak.Timeout - time.Millisecond
+		g := newGuard(t, redlockInMemory())
+		n := g.With(guard.Wait(limit), guard.Backoff(retry.Constant(30*time.Millisecond).Attempts(2))).Name("x")
+		holder := overloadUntilCollapse(t, g)
+		late := startTimedCall(t.Context(), n, 0)
+		time.Sleep(passedAfter)
+		next := startTimedCall(t.Context(), g.Name("x"), peak.Work)
+		require.NoError(t, holder.Release())
+		late.wait()
+		next.wait()
+		assert.False(t, late.ran)
+		assert.Equal(t, limit, late.took)
+		assert.NoError(t, g.Close(t.Context()))
 	})
 }
 
@@ -222,6 +269,35 @@ func TestALateCallReportsAnOutage(t *testing.T) {
 		late.wait()
 		next.wait()
 		assert.ErrorIs(t, late.err, guard.ErrUnavailable)
+	})
+}
+
+func TestTimeoutsInAnOutageAreNoSignOfACollapse(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := memstore.New()
+		g := newGuard(t, store)
+		// The later calls are just below the capacity. The burst before them ends with holders that are cancelled.
+		for range 30 {
+			startTimedCall(t.Context(), g.Name("x"), peak.Work)
+			time.Sleep(7 * time.Millisecond)
+		}
+		time.AfterFunc(1900*time.Millisecond, func() { store.SetOutage(true) })
+		time.AfterFunc(12*time.Second, func() { store.SetOutage(false) })
+		var recorders []*guard.MoveRecorder
+		var calls sync.WaitGroup
+		for range 150 {
+			ctx, cancel := context.WithTimeout(t.Context(), peak.Timeout)
+			defer cancel()
+			recorder := &guard.MoveRecorder{Context: ctx}
+			recorders = append(recorders, recorder)
+			calls.Go(func() { _ = guard.Do(recorder, g.Name("x"), workFor(peak.Work)) })
+			time.Sleep(103 * time.Millisecond)
+		}
+		calls.Wait()
+		for _, recorder := range recorders {
+			require.NotContains(t, recorder.Moves, "Queued --> PassedOver")
+		}
+		require.NoError(t, g.Close(t.Context()))
 	})
 }
 
