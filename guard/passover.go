@@ -101,7 +101,7 @@ func (c *call) sitOut() error {
 			return c.closedError()
 		}
 		if exhausted || reached(limit) || c.ctx.Err() != nil {
-			return c.queue.over(&c.demand, c.presentHolder(), true)
+			return w.passedOverError()
 		}
 		closing := g.closed
 		if g.stage == draining { // That has not barred c, which is inside running work.
@@ -131,12 +131,12 @@ func (w *waiter) failAttempts(s *schedule) (next time.Time, exhausted bool) {
 	return s.attempt, s.step == stepLast
 }
 
-// presentHolder describes who has the name now, as far as that is known. The queue that c has left may be gone.
-func (c *call) presentHolder() *HeldError {
-	if q := c.guard.queues[c.name]; q != nil {
-		if held := q.knownHolder(&c.demand); held != nil {
-			return held
-		}
+// passedOverError returns the error of any other wait in the queue that w has left. If that queue is gone, it blames
+// the holders that have kept w out.
+func (w *waiter) passedOverError() error {
+	q := w.queue
+	if q.core.queues[w.name] != q {
+		return q.over(w.demand, w.heldBy(State{Name: w.name}), true)
 	}
-	return c.heldBy(State{Name: c.name})
+	return q.over(w.demand, w.lastAnswer(), true)
 }

@@ -1,7 +1,9 @@
 package guard_test
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -101,6 +103,45 @@ func TestAnOverloadedLockStaysUseful(t *testing.T) {
 	}
 }
 
+// withMargin stops the work 20 ms before the deadline, as a program does that leaves time for a rollback.
+func withMargin(ctx context.Context, n guard.Name, work func(context.Context) error) error {
+	return guard.Do(ctx, n, func(ctx context.Context) error {
+		deadline, _ := ctx.Deadline()
+		ctx, cancel := context.WithDeadline(ctx, deadline.Add(-20*time.Millisecond))
+		defer cancel()
+		return work(ctx)
+	})
+}
+
+func TestAnOverloadedLockRecoversHoweverItsWorkEnds(t *testing.T) {
+	for name, verb := range map[string]peak.Verb{
+		"shortly before the deadline": withMargin,
+		"with an error of its own": func(ctx context.Context, n guard.Name, work func(context.Context) error) error {
+			return guard.Do(ctx, n, func(ctx context.Context) error { return cmp.Or(work(ctx), errors.New("sold out")) })
+		},
+	} {
+		assert.GreaterOrEqual(t, peak.Load{Times: 10, Lasts: 30 * time.Second}.Play(t, verb).Useful(), 0.85, name)
+	}
+}
+
+// Without the rule, an overloaded lock cancels a slow call early and so serves many quick ones. Leaving time for each
+// slow call would serve far fewer.
+func TestAFewSlowCallsDoNotCostTheQuickOnesTheirTurn(t *testing.T) {
+	someHang := func(c *peak.Call, r *rand.Rand) {
+		c.Takes = 5 * time.Millisecond
+		if r.IntN(5) == 0 {
+			c.Takes = time.Hour
+		}
+	}
+	for name, vary := range map[string]variation{"they hang": someHang, "they finish": rareSlowWork} {
+		load := peak.Load{Times: 20, Replicas: 1, Lasts: 20 * time.Second, Vary: vary}
+		withRule := load.Play(t, guard.Do)
+		load.Options = []guard.Option{guard.Fair()}
+		assert.NotEmpty(t, withRule.PassedOver(), name)
+		assert.GreaterOrEqual(t, withRule.Finished(), load.Play(t, guard.Do).Finished(), name)
+	}
+}
+
 func TestAnOverloadedSemaphoreStaysUseful(t *testing.T) {
 	const permits = 5
 	for _, replicas := range []int{1, 3} {
@@ -138,12 +179,13 @@ func TestNoCallIsPassedOver(t *testing.T) {
 		load peak.Load
 		verb peak.Verb
 	}{
-		"below capacity":                 {peak.Load{Times: 0.8, Lasts: long, Replicas: 1, Vary: exponentialWork}, guard.Do},
-		"below capacity, with slow work": {peak.Load{Times: 0.8, Lasts: long, Vary: rareSlowWork}, guard.Do},
-		"in bursts":                      {peak.Load{Times: 0.5, Burst: 2 * time.Second}, guard.Do},
-		"in bursts on one replica":       {peak.Load{Times: 0.5, Burst: 2 * time.Second, Replicas: 1, Vary: exponentialWork}, guard.Do},
+		"below capacity":                      {peak.Load{Times: 0.8, Lasts: long, Replicas: 1, Vary: exponentialWork}, guard.Do},
+		"below capacity, with slow work":      {peak.Load{Times: 0.8, Lasts: long, Vary: rareSlowWork}, guard.Do},
+		"in bursts":                           {peak.Load{Times: 0.5, Burst: 2 * time.Second}, guard.Do},
+		"in bursts on one replica":            {peak.Load{Times: 0.5, Burst: 2 * time.Second, Replicas: 1, Vary: exponentialWork}, guard.Do},
 		"if the work ignores its context":     {overload(everyCall(func(c *peak.Call) { c.Tail = c.Takes })), guard.Do},
 		"if the work runs until its deadline": {endless, guard.Do},
+		"if such work keeps a margin":         {endless, withMargin},
 		"if such work returns nil": {endless, func(ctx context.Context, n guard.Name, work func(context.Context) error) error {
 			return guard.Do(ctx, n, func(ctx context.Context) error { _ = work(ctx); return nil })
 		}},

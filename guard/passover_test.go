@@ -272,6 +272,21 @@ func TestALateCallReportsAnOutage(t *testing.T) {
 	})
 }
 
+func TestACallThatIsPassedOverReportsALaterOutage(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		g := newGuard(t, store)
+		late, next := passOver(t.Context(), t, g, g.Name("x"), time.Millisecond)
+		store.acquire = func(context.Context, guard.Request) (guard.Lease, error) { return guard.Lease{}, broken() }
+		queued := startTimedCall(t.Context(), g.Name("x"), 0)
+		for _, c := range []*timedCall{late, next, queued} {
+			c.wait()
+		}
+		assert.False(t, late.ran)
+		assert.ErrorIs(t, late.err, guard.ErrUnavailable)
+	})
+}
+
 func TestTimeoutsInAnOutageAreNoSignOfACollapse(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		store := memstore.New()

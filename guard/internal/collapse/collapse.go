@@ -8,10 +8,7 @@
 // collapse once a holder is cut at a high score, and stays one until the waits are short again.
 package collapse
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // The score rises if more than a third of the calls run out of time, and a collapse needs at least twelve of them.
 // Counting only cuts would be slow among several replicas, where most calls time out between two turns.
@@ -20,9 +17,6 @@ const (
 	scoreOfSuccess  = -1
 	scoreOfCollapse = 12 * scoreOfFailure
 )
-
-// recentHolds is enough to include the slower kinds of work, and few enough to forget a stall.
-const recentHolds = 16
 
 // Turn is how a call with a deadline has used the lock.
 type Turn struct {
@@ -33,8 +27,14 @@ type Turn struct {
 	Succeeded    bool
 }
 
+// ranOutOfTime includes work that fails in the last twentieth of its time, since it may keep a margin for a rollback.
+func (t Turn) ranOutOfTime() bool {
+	atTheEnd := t.Left-t.Held < (t.Waited+t.Left)/20
+	return !t.InTime || atTheEnd && !t.Succeeded
+}
+
 // wasCut reports whether the holder has failed for lack of time, most of which it had spent in the queue.
-func (t Turn) wasCut() bool { return !t.InTime && !t.Succeeded && t.Waited > t.Held }
+func (t Turn) wasCut() bool { return t.ranOutOfTime() && !t.Succeeded && t.Waited > t.Held }
 
 // ignoresDeadline reports whether most of the work was done after the deadline. Less may be a last step that cannot
 // be cancelled, such as a commit.
@@ -42,9 +42,8 @@ func (t Turn) ignoresDeadline() bool { return t.Succeeded && t.Held > 2*t.Left }
 
 // History is what one queue has learned from its calls. The zero value has seen none. It is not safe for concurrent use.
 type History struct {
-	holds    [recentHolds]time.Duration // These are in no order.
-	oldest   int                        // It is the index of the hold to replace next.
-	finishes bool                       // Some work has succeeded in time, so it is not meant to run until its deadline.
+	need     estimate
+	finishes bool // Some work has ended in time, so it is not meant to run until its deadline.
 	backlog  backlog
 }
 
@@ -59,12 +58,11 @@ type backlog struct {
 
 // AddTurn learns from a holder whose work has just ended.
 func (h *History) AddTurn(t Turn) {
-	if t.InTime || t.Held > h.longestHold() { // Work that was cancelled shows only that it needs at least this long.
-		h.holds[h.oldest] = t.Held
-		h.oldest = (h.oldest + 1) % recentHolds
-	}
-	if t.InTime && t.Succeeded {
+	if !t.ranOutOfTime() {
 		h.finishes = true
+		h.need.addHold(t.Held)
+	} else if t.wasCut() {
+		h.need.addCut(t.Left)
 	}
 
 	b := &h.backlog
@@ -111,16 +109,11 @@ func (b *backlog) addFailure(arrived time.Time) {
 	}
 }
 
-func (h *History) longestHold() time.Duration { return slices.Max(h.holds[:]) }
-
 // Collapsed reports whether the lock spends its time on work that could finish, but begins too late.
 func (h *History) Collapsed() bool { return h.backlog.collapsed && h.finishes }
 
-// TooLate reports whether a call that has waited so long has too little time left for its work.
-//
-// It needs the longest recent hold, and a quarter more for the release and for a response to reach its client. But
-// a call that has more than half of its time is never too late, or one stalled holder would rule out all calls.
+// TooLate reports whether a call that has waited so long has too little time left for its work. A call that has more
+// than half of its time is never too late, or a high estimate could rule out all calls.
 func (h *History) TooLate(waited, left time.Duration) bool {
-	longest := h.longestHold()
-	return left <= min(longest+longest/4, waited)
+	return left <= min(h.need.duration(), waited)
 }

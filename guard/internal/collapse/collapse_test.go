@@ -1,6 +1,7 @@
 package collapse_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -134,17 +135,45 @@ func TestWhatEndsACollapse(t *testing.T) {
 	}
 }
 
-func TestACallNeedsAQuarterMoreThanTheLongestRecentHold(t *testing.T) {
-	q := collapsed()
-	assert.True(t, q.TooLate(time.Second, 125*ms))
-	assert.False(t, q.TooLate(time.Second, 126*ms))
+// needs reports whether d is the most that a call can have left and still be too late.
+func (q *queue) needs(d time.Duration) bool { return q.TooLate(timeout, d) && !q.TooLate(timeout, d+1) }
 
-	q.finish(0, 1500*ms)
-	assert.True(t, q.TooLate(time.Second, time.Second))
-	assert.False(t, q.TooLate(999*ms, time.Second), "it has more than half of its time")
-
-	for range 16 {
-		q.finish(0, work)
+func (q *queue) finishEach(holds ...time.Duration) {
+	for _, held := range holds {
+		q.finish(0, held)
 	}
-	assert.False(t, q.TooLate(time.Second, 126*ms), "the stall is forgotten")
+}
+
+func (q *queue) cutWith(holders int, left time.Duration) {
+	for range holders {
+		q.turn(collapse.Turn{Waited: timeout - left, Held: left})
+	}
+}
+
+func TestHowMuchTimeACallNeeds(t *testing.T) {
+	for name, row := range map[string]struct {
+		play func(*queue)
+		want time.Duration
+	}{
+		"a quarter more than the work":    {func(*queue) {}, 125 * ms},
+		"as much as the slower work":      {func(q *queue) { q.finishEach(10*ms, 400*ms, 50*ms) }, 500 * ms},
+		"nothing for an outlier":          {func(q *queue) { q.finishEach(work, 10*work+1) }, 125 * ms},
+		"less once the work is quicker":   {func(q *queue) { q.finishEach(slices.Repeat([]time.Duration{40 * ms}, 16)...) }, 50 * ms},
+		"more once the work is slower":    {func(q *queue) { q.cutWith(8, 200*ms) }, 500 * ms},
+		"nothing for calls that hang":     {func(q *queue) { q.cutWith(7, 200*ms); q.finishEach(work); q.cutWith(7, 200*ms) }, 125 * ms},
+		"nothing for calls that are late": {func(q *queue) { q.cutWith(100, 90*ms) }, 125 * ms},
+	} {
+		t.Run(name, func(t *testing.T) {
+			q := collapsed()
+			row.play(q)
+			assert.True(t, q.needs(row.want))
+		})
+	}
+}
+
+func TestACallWithMoreThanHalfOfItsTimeIsNeverTooLate(t *testing.T) {
+	q := collapsed()
+	q.finishEach(1500*ms, 1500*ms)
+	assert.True(t, q.TooLate(time.Second, time.Second))
+	assert.False(t, q.TooLate(999*ms, time.Second))
 }

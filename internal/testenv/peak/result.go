@@ -32,15 +32,20 @@ func (r Result) Useful() float64 {
 	return float64(useful) / float64(r.lasted)
 }
 
+// Finished counts the calls whose work has returned nil.
+func (r Result) Finished() int { return r.count(func(o Outcome) bool { return o.Finished }) }
+
 // Cut counts the calls whose work began and did not finish.
-func (r Result) Cut() int {
-	cut := 0
+func (r Result) Cut() int { return r.count(func(o Outcome) bool { return o.Ran && !o.Finished }) }
+
+func (r Result) count(match func(Outcome) bool) int {
+	n := 0
 	for _, o := range r.Outcomes {
-		if o.Ran && !o.Finished {
-			cut++
+		if match(o) {
+			n++
 		}
 	}
-	return cut
+	return n
 }
 
 // PassedOver returns the calls that never ran, and were still waiting when a later call of their replica began.
