@@ -20,6 +20,11 @@ func (h *histories) of(d *demand) *collapse.History {
 	return &h.exclusive
 }
 
+// anyCollapsed is all that an ordinary hand-off has to ask. h may be nil.
+func (h *histories) anyCollapsed() bool {
+	return h != nil && (h.exclusive.Collapsed() || h.shared.Collapsed())
+}
+
 // workDeadline returns the time by which d's work must be done. If it returns false, d is never passed over, and its
 // turn says nothing about other calls.
 func (d *demand) workDeadline() (time.Time, bool) {
@@ -42,12 +47,13 @@ func (q *queue) recordTurn(c *call) {
 	if q.histories == nil {
 		q.histories = &histories{}
 	}
+	held, left := c.ended-c.waited, deadline.Sub(c.began)-c.waited
 	q.histories.of(&c.demand).AddTurn(collapse.Turn{
 		Arrived:   c.began,
 		Waited:    c.waited,
-		Held:      c.ended - c.waited,
-		Left:      deadline.Sub(c.began) - c.waited,
-		InTime:    endOf(c.ctx) == nil,
+		Held:      held,
+		Left:      left,
+		InTime:    held < left && c.ctx.Err() == nil,
 		Succeeded: c.exit == exitSucceeded && !c.gaveUp,
 	})
 }
@@ -65,7 +71,7 @@ func (q *queue) recordTimeout(c *call) {
 // passOverLateCalls is called before a lease is requested for the first call, or given to it. It does nothing unless
 // the last call has time for its work, since a late call is better than none. So it never empties the queue.
 func (q *queue) passOverLateCalls() {
-	if q.histories == nil || q.waiting.Len() < 2 || q.obstacle == storeDown {
+	if !q.histories.anyCollapsed() || q.waiting.Len() < 2 || q.obstacle == storeDown {
 		return
 	}
 	last := q.waiting.Back().Value.(*call)

@@ -29,14 +29,14 @@ func (o overloadedRoute) play(t *testing.T) (result peak.Result) {
 	load := peak.Load{Times: 5, Replicas: 1, Lasts: 20 * time.Second, Timeout: peakTimeout}
 	synctest.Test(t, func(t *testing.T) {
 		result = load.PlayInBubble(t, func(ctx context.Context, locks *guard.Guard, work func(context.Context) error) error {
-			o.serve(t, ctx, locks, work)
+			o.serve(ctx, t, locks, work)
 			return nil
 		})
 	})
 	return result
 }
 
-func (o overloadedRoute) serve(t *testing.T, ctx context.Context, locks *guard.Guard, work func(context.Context) error) {
+func (o overloadedRoute) serve(ctx context.Context, t *testing.T, locks *guard.Guard, work func(context.Context) error) {
 	if o.hangsUp {
 		connection, hangUp := context.WithCancel(context.WithoutCancel(ctx))
 		context.AfterFunc(ctx, hangUp)
