@@ -73,10 +73,12 @@
 // The middlewares cannot tell a handler's WriteHeader from that of a wrapper between them and the handler. They
 // miss a cut if the whole body was buffered until after the cancellation, by that wrapper or by the handler, and
 // the wrapper then calls WriteHeader. So put compression outside New and Idempotent, or outside Track for a route
-// without them. The routers of gin and echo are such wrappers too, so use the manual's adapters, also for Track.
+// without them. The routers of gin and echo are such wrappers too, so use ginguard or the manual's adapter for echo,
+// also for Track.
 //
-// A response breaks off by a panic with ErrAbortHandler and an expired write deadline. The client misses both if
-// a recovery outside swallows the panic, as gin's does, and a wrapper without Unwrap hides the connection.
+// A response breaks off by a panic with ErrAbortHandler and an expired write deadline. The client misses both only
+// if a recovery outside swallows the panic and a wrapper hides the connection. A wrapper does not hide it if it has
+// Unwrap, or if it embeds the ResponseWriter and shares its header.
 //
 // # Lost leases
 //
@@ -97,7 +99,7 @@
 // # Order of middlewares
 //
 // From the outside in: recovery, tracing and metrics, [Track], authentication,
-// [http.TimeoutHandler], the lock, the handler.
+// [http.TimeoutHandler], the lock, the handler. Package ginguard has the order for gin.
 //
 //   - Inside TimeoutHandler, which returns at its limit while the handler goes
 //     on. A lock around it would be released with the handler still at work. A

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 
+	"github.com/holdfast-go/holdfast/internal/httpadapter"
 	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
@@ -25,7 +26,7 @@ func (m *route) newExchange(w http.ResponseWriter, r *http.Request, body io.Read
 	_, read := body.(*buffered)
 	return &exchange{
 		route: m, request: r, body: body, before: maps.Clone(w.Header()),
-		out: writer{ResponseWriter: w, head: r.Method == http.MethodHead, read: read},
+		out: writer{ResponseWriter: w, head: r.Method == http.MethodHead, read: read, notes: httpadapter.NotesOf(w)},
 	}
 }
 

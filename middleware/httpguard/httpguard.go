@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/httpadapter"
 )
 
 // Option configures the middleware that [New], [Idempotent] or [Track] returns.
@@ -125,7 +126,7 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case x.ran:
 		x.answer(err)
 	case refusedByOutage(err):
-		f := &fallback{route: m, name: name, body: body}
+		f := &fallback{route: m, name: name, body: body, notes: httpadapter.NotesOf(w)}
 		f.offer(w, r, err)
 	default:
 		m.refuse(w, r, body, err)

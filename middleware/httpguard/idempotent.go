@@ -156,7 +156,8 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 		out.out.breakOff()
 	}
 	unknown := out.out.unstorable()
-	free := unknown == nil && m.freesKey(out, lost.Load())
+	answeredElsewhere := out.out.failed() || out.out.bypassed()
+	free := unknown == nil && !answeredElsewhere && m.freesKey(out, lost.Load())
 	returned = true
 	done()
 	switch {
@@ -164,6 +165,8 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 		c.finish(c.record(stateUnknown))
 		m.retract(&out.out, r, body, out.before, unknown)
 		return
+	case answeredElsewhere: // The client gets another response than the one that could be stored.
+		c.finish(c.record(stateUnknown))
 	case free:
 		c.finish(nil)
 	default:

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/httpadapter"
 )
 
 // response is what a handler did to its ResponseWriter. It is a stored format.
@@ -80,7 +82,7 @@ type capture struct {
 }
 
 func newCapture(ctx context.Context, w http.ResponseWriter) *capture {
-	return &capture{out: writer{ResponseWriter: w, ctx: ctx}, before: w.Header().Clone()}
+	return &capture{out: writer{ResponseWriter: w, ctx: ctx, notes: httpadapter.NotesOf(w)}, before: w.Header().Clone()}
 }
 
 func (c *capture) Header() http.Header    { return c.out.Header() }
@@ -142,7 +144,7 @@ func (c *capture) send() {
 // from looking complete.
 func (c *capture) discard() {
 	if c.out.sent {
-		c.out.stopWrites()
+		c.out.abort()
 		return
 	}
 	replace(c.Header(), c.before)

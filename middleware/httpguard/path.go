@@ -33,7 +33,7 @@ func Int(names ...string) Key {
 //
 // An empty value is refused with 400. A request without the wildcard is refused with 500: the lock is
 // mounted around the router instead of on the route, or the router does not call
-// [http.Request.SetPathValue]. net/http and chi do; the examples for echo, gin and gorilla/mux in
+// [http.Request.SetPathValue]. net/http, chi and ginguard do; the examples for echo and gorilla/mux in
 // internal/examples do it for them. PathValue panics without names.
 func PathValue(names ...string) Key {
 	need("PathValue", names...)
@@ -62,10 +62,10 @@ func pathKey(names []string, part func(name, value string) (string, error)) Key 
 	}
 }
 
-// hasWildcard also knows the rest of the path in patterns of chi, "*".
+// hasWildcard also knows the rest of the path in patterns of chi, "*", and the parameters of gin, ":name".
 func hasWildcard(pattern, name string) bool {
 	return strings.Contains(pattern, "{"+name+"}") || strings.Contains(pattern, "{"+name+"...}") ||
-		name == "*" && strings.HasSuffix(pattern, "*")
+		name == "*" && strings.HasSuffix(pattern, "*") || strings.Contains(pattern+"/", ":"+name+"/")
 }
 
 // decode replaces each %XX in s by its byte, and again where that makes another %XX. A value

@@ -4,16 +4,16 @@ import (
 	"context"
 	"maps"
 	"net/http"
-	"reflect"
 	"sync/atomic"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/httpadapter"
 )
 
 // Track returns a middleware that makes each request running work of locks, as guard.Guard.Track does. A
 // shutdown then waits for the request and lets it take further locks. It takes no lock itself and sends
-// nothing to the store. Put it around the router, or with gin and echo make it the router's first middleware
-// through the manual's adapter. Stop the server with guard.Guard.ShutdownWith.
+// nothing to the store. Put it around the router. With gin use ginguard.Track instead, and with echo make it the
+// router's first middleware through the manual's adapter. Stop the server with guard.Guard.ShutdownWith.
 //
 // A request that arrives once the Guard accepts no new work gets 503, on any route. If the shutdown runs out
 // of time it cancels the request's context. "Unfinished responses" in the package comment says what the client
@@ -46,7 +46,7 @@ func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer done()
-	out := &writer{ResponseWriter: w, ctx: ctx, head: r.Method == http.MethodHead, over: true, tracked: true}
+	out := &writer{ResponseWriter: w, ctx: ctx, head: r.Method == http.MethodHead, over: true, tracked: true, notes: httpadapter.NotesOf(w)}
 	if !begun(r) {
 		ctx = context.WithValue(ctx, begunKey{}, &trackedWork{out: out, header: w.Header()})
 	}
@@ -70,7 +70,6 @@ type trackedWork struct {
 }
 
 // isAnsweredBy reports whether w leads to the response of this request, as opposed to that of a sub-request.
-// Wrappers often lack Unwrap, but they share the header.
 func (t *trackedWork) isAnsweredBy(w http.ResponseWriter) bool {
-	return reflect.ValueOf(w.Header()).Pointer() == reflect.ValueOf(t.header).Pointer()
+	return httpadapter.SameResponse(w.Header(), t.header)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/httpadapter"
 )
 
 // This file decides whether a handler that has returned may have left its work unfinished, and keeps its
@@ -44,10 +45,14 @@ func (w *writer) doubtful() bool {
 		return true
 	case w.finished.Load():
 		return false
+	case w.bypassed():
+		return cancelledByGuard(w.ctx)
 	case w.status == 0:
 		return true
 	case w.complete():
 		return false
+	case w.failed():
+		return true
 	case cancelledByGuard(w.ctx):
 		return successWithBody(w.status) && !w.confirmed
 	}
@@ -84,7 +89,7 @@ func (w *writer) unstorable() *unfinishedError {
 
 // short reports whether the body is provably incomplete.
 func (w *writer) short() bool {
-	if w.head || !hasBody(w.status) {
+	if w.head || !hasBody(w.status) || w.bypassed() {
 		return false
 	}
 	if w.status == 0 {
@@ -153,13 +158,14 @@ func clientLeft(r *http.Request, err error) bool {
 // receive. body is that of the request, and before is the header as the handler found it.
 func (m *route) retract(out *writer, r *http.Request, body io.ReadCloser, before http.Header, err error) {
 	switch w := out.ResponseWriter; {
-	case !out.sent:
+	case !out.sent && !out.bypassed():
+		out.noteReplaced()
 		replace(w.Header(), before)
 		noteLost(r)
 		m.callRespond(r.Context(), w, r, body, err)
 		out.ResponseWriter, out.over = answered{}, true
 	case clientLeft(r, err): // Streams and downloads often end so, and a recovery outside would log each panic.
-		out.stopWrites()
+		_ = httpadapter.StopWrites(w) // Not every writer has a deadline.
 	default:
 		out.breakOff()
 	}

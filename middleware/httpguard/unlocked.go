@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/httpadapter"
 	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
@@ -45,6 +46,7 @@ type fallback struct {
 	route *route
 	name  guard.Name
 	body  io.ReadCloser
+	notes *httpadapter.Notes // The Respond function may wrap the writer that has them.
 	used  bool
 }
 
@@ -73,5 +75,6 @@ func (f *fallback) serve(w http.ResponseWriter, r *http.Request) {
 		work.unlocked.Store(true)
 	}
 	x := f.route.newExchange(w, r, body)
+	x.out.notes = f.notes
 	x.answer(x.run(ctx))
 }

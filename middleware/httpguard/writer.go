@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/httpadapter"
 )
 
 const (
@@ -40,6 +42,8 @@ type writer struct {
 	provisional bool            // The status is an implicit 200 from before ctx ended, so the work may have gone on.
 	confirmed   bool            // The status is that of a WriteHeader after the Guard had cancelled ctx.
 	finished    atomic.Bool     // A middleware inside has seen the handler finish; see noteFinished.
+
+	notes *httpadapter.Notes // They are nil unless the original is the writer of a framework's adapter.
 }
 
 // WriteHeader passes informational statuses on: the final one is still to come.
@@ -47,7 +51,7 @@ func (w *writer) WriteHeader(status int) {
 	informational := status < 200 && status != http.StatusSwitchingProtocols
 	if w.status == 0 && !informational {
 		w.setStatus(status)
-		w.confirmed = cancelledByGuard(w.ctx)
+		w.confirmed = fromGuard(w.causeAtStatus())
 	}
 	if w.over || informational {
 		w.ResponseWriter.WriteHeader(status)
@@ -105,6 +109,9 @@ func hasBody(status int) bool {
 
 // pass sends the draft and p, but for the end.
 func (w *writer) pass(p []byte) error {
+	if !w.sent {
+		defer w.restoreHeader(w.sendStatus())
+	}
 	if len(p) < endMost {
 		w.draft = append(w.draft, p...)
 		return w.send(endMost)
@@ -120,11 +127,7 @@ func (w *writer) pass(p []byte) error {
 // send sends the draft but for its last bytes.
 func (w *writer) send(but int) error {
 	if !w.sent {
-		w.sent = true
-		later := maps.Clone(w.Header()) // trailers, or too late
-		replace(w.Header(), w.headers)
-		w.ResponseWriter.WriteHeader(w.status)
-		redo(w.Header(), w.headers, later)
+		defer w.restoreHeader(w.sendStatus())
 	}
 	n := max(0, len(w.draft)-but)
 	if n == 0 {
@@ -134,6 +137,19 @@ func (w *writer) send(but int) error {
 	w.draft = append(w.draft[:0], w.draft[n:]...)
 	return err
 }
+
+// sendStatus sends the status with the header as it was when the handler chose that. It returns the header as it
+// has become since, with trailers and with changes that came too late.
+func (w *writer) sendStatus() (later http.Header) {
+	w.sent = true
+	later = maps.Clone(w.Header())
+	replace(w.Header(), w.headers)
+	w.ResponseWriter.WriteHeader(w.status)
+	return later
+}
+
+// restoreHeader has to wait for the first Write, because some writers, such as gin's, send the header only then.
+func (w *writer) restoreHeader(later http.Header) { redo(w.Header(), w.headers, later) }
 
 // redo repeats in h what has changed from before to after. It leaves the other fields alone, since a
 // middleware outside, such as compression, may have changed them in its WriteHeader.
@@ -163,16 +179,17 @@ func (w *writer) end() {
 	w.over, w.tracked = true, false
 }
 
-// breakOff aborts the response. The deadline keeps the rest from the client even if a middleware
-// outside recovers from the panic, as gin's Recovery does.
+// breakOff aborts the response and the handlers around it.
 func (w *writer) breakOff() {
-	w.stopWrites()
+	w.abort()
 	panic(http.ErrAbortHandler)
 }
 
-func (w *writer) stopWrites() {
+// abort keeps the rest of the response from the client, even if a middleware outside recovers from the panic
+// that follows, as gin's Recovery does.
+func (w *writer) abort() {
 	if !w.hijacked {
-		_ = http.NewResponseController(w.ResponseWriter).SetWriteDeadline(time.Unix(1, 0)) // not every writer has one
+		httpadapter.Abort(w.ResponseWriter)
 	}
 }
 

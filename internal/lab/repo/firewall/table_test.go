@@ -39,6 +39,7 @@ var table = []row{
 	{"internal/runs", "fence", "a stored format that guard writes and the tools read"},
 	{"internal/jitter", "", "it only draws random durations"},
 	{"internal/scope", "", "it only defines context keys"},
+	{"internal/httpadapter", "", "it knows no framework and no lock"},
 	{"internal/untraced", "", "it only marks contexts, so that no store builds OpenTelemetry"},
 	{"internal/advice", "", "it words errors for Go programs and for the command"},
 	{"guard/internal/mirror", "fence", "it only defines an operation of redlock's nodes"},
@@ -66,7 +67,7 @@ var table = []row{
 	{"guard/guardtest", "guard guard/casstore guard/internal/cas guard/internal/record guard/internal/storekit guard/job fence retry" + testify, "the one public package for test code"},
 
 	{"otelx", "guard fence internal/untraced" + telemetry, "the API only: choosing an SDK is the application's part"},
-	{"middleware/httpguard", "guard fence retry internal/scope", "an HTTP service must not build gRPC"},
+	{"middleware/httpguard", "guard fence retry internal/httpadapter internal/scope", "an HTTP service must not build gRPC"},
 	{"middleware/lockpage", "guard guard/job fence internal/runs internal/scope github.com/robfig/cron/v3 internal/untraced", "see httpguard"},
 	{"middleware/grpcguard", "guard fence internal/scope" + gRPC, ""},
 

@@ -1,0 +1,26 @@
+package httpguard
+
+import "context"
+
+// This file reads the notes of a framework's adapter, such as ginguard. Without an adapter there are none.
+
+// causeAtStatus returns why the handler's context had ended when it chose the status that is being written, or nil.
+func (w *writer) causeAtStatus() error {
+	if w.notes != nil {
+		return w.notes.CauseAtStatus
+	}
+	return context.Cause(w.ctx)
+}
+
+// failed reports whether the handler has reported an error that its response does not show.
+func (w *writer) failed() bool { return w.notes != nil && w.notes.Failed }
+
+// bypassed reports whether the response has begun without w, which therefore can neither judge nor replace it.
+func (w *writer) bypassed() bool { return w.notes != nil && w.notes.Bypassed }
+
+// noteReplaced tells the adapter that what follows is not the handler's response.
+func (w *writer) noteReplaced() {
+	if w.notes != nil {
+		w.notes.Replaced = true
+	}
+}
