@@ -27,7 +27,7 @@ newest: ## of make release: test with the newest release of each dependency
 servers: ## of make release: test on the newest Redis and Valkey. ARGS='-run TestContract'
 	@bash .ci/servers.sh $(ARGS)
 
-pin: ## make guard/etcdstore and guard/zkstore require the current main. ARGS=v0.4.0 for a tag or commit
+pin: ## make the other public modules require the current main. ARGS=v0.4.0 for a tag or commit
 	@bash .ci/pin.sh $(ARGS)
 
 model: ## explore all models of the protocols, the large ones too. ARGS='-match name'

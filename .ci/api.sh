@@ -7,9 +7,9 @@
 # What a32893e changed of cf3c786 is listed in .ci/api/cf3c786.txt and explained in docs/upgrading.md.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+. .ci/lib.sh
 
 apidiff=golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
-modules=(. guard/etcdstore guard/zkstore)
 releases=$(grep '^[^#]' internal/lab/compat/releases.txt)
 case ${1:-newest} in
 newest) releases=$(tail -n 1 <<<"$releases") ;;
@@ -43,7 +43,7 @@ for release in $releases; do
 done
 
 passed=0 failed=0
-for dir in "${modules[@]}"; do
+for dir in . $pinned_modules; do
 	export_api "$dir" "$tmp/new"
 	for release in $releases; do
 		[ -f "$tmp/$release/$dir/go.mod" ] || continue # The module is newer than this release.

@@ -20,7 +20,7 @@ golangci=github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 # A commit runs a selection of the tests, with -short; see internal/testenv/tier. A release runs
 # every test, without that flag.
 commit_busy="format tidy lint workflow api"
-commit_waiting="core contracts compat repo"
+commit_waiting="core contracts frameworks compat repo"
 commit_alone=redlock
 release_busy="vet api:all model simulations billing_virtual"
 release_waiting="$(race_directories | sed 's/^/race:/') mutate billing_real newest servers installs"
@@ -40,7 +40,7 @@ format() {
 tidy() { each_module go mod tidy -diff; }
 
 # For this system lint vets. Other modules are tests and examples, which may be
-# for Unix only, and the stores' own modules, which leave the system to their clients.
+# for Unix only, and those of stores and frameworks, which leave the system to their dependencies.
 vet() {
 	GOOS=windows go vet ./...
 	GOOS=darwin go vet ./...
@@ -69,6 +69,15 @@ contracts() {
 	local dir status=0 suites='^Test(Contract|Verbs|Fleet|Backend)$'
 	for dir in internal/lab/stores/*store $store_modules; do
 		(cd "$dir" && test_matching "$suites" -short -timeout 10m) || status=1
+	done
+	return $status
+}
+
+# The middlewares for frameworks, with the race detector.
+frameworks() {
+	local dir status=0
+	for dir in $framework_modules; do
+		(cd "$dir" && list=$(packages -v "$timing") && test_race "$list" -short -timeout 10m) || status=1
 	done
 	return $status
 }

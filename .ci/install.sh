@@ -56,30 +56,38 @@ floors() { grep -v '^#' "$fixtures/floors.txt"; }
 # version_in DIRECTORY MODULE prints the version that the service there has selected.
 version_in() { go -C "$1" list -m -f '{{.Version}}' "$2"; }
 
-# pin_of STORE prints the version of the main module that the store's own module requires.
-pin_of() { sed -n "s,^[[:space:]]*$module \(v[^ ]*\)$,\1,p" "$checkout/guard/$1/go.mod"; }
+# pin_of DIRECTORY prints the version of the main module that the module there requires.
+pin_of() { sed -n "s,^[[:space:]]*$module \(v[^ ]*\)$,\1,p" "$checkout/$1/go.mod"; }
 
-# try_store STORE VERSION SOCKET adds the store to a service that is on the oldest supported
-# dependencies, and runs the service.
-try_store() (
-	rm -rf "$1"
-	mkdir "$1"
-	cd "$1"
+# try_package PACKAGE VERSION SOCKET FIXTURE... adds the package to a service that is on the oldest
+# supported dependencies, and runs the service. Its directory has the package's name.
+try_package() (
+	package=$1 name=${1##*/} version=$2 socket=$3
+	shift 3
+	rm -rf "$name"
+	mkdir "$name"
+	cd "$name"
 	printf 'module service\n\ngo 1.26.0\n\nrequire (\n%s\n)\n' "$(floors)" >go.mod
-	cp "$fixtures/main.go" "$fixtures/$1.go" .
-	go get "$module/guard/$1@$2" 2>get.log || fail "$(cat get.log)"
-	if grep '^go: upgraded' get.log; then fail "adding $1 upgrades a service; see $fixtures/floors.txt"; fi
+	for fixture; do cp "$fixtures/$fixture" .; done
+	go get "$module/$package@$version" 2>get.log || fail "$(cat get.log)"
+	if grep '^go: upgraded' get.log; then fail "adding $name upgrades a service; see $fixtures/floors.txt"; fi
 	go mod tidy 2>tidy.log || fail "$(cat tidy.log)"
-	if [ "$1" != redisstore ]; then
-		pin=$(pin_of "$1")
+	if [ -f "$checkout/$package/go.mod" ]; then
+		pin=$(pin_of "$package")
 		# The go command silently takes a newer version if the pinned one lacks a package.
-		if [ "$(version_in . "$module")" != "$pin" ] || ! go build "$module/guard/$1"; then
-			fail "$1 does not build against $pin, which it requires; run make pin"
+		if [ "$(version_in . "$module")" != "$pin" ] || ! go build "$module/$package"; then
+			fail "$name does not build against $pin, which it requires; run make pin"
 		fi
 	fi
-	go run . "$work/$3"
-	echo "ok  $1"
+	go run . "$work/$socket"
+	echo "ok  $name"
 )
+
+# try_store STORE VERSION SOCKET
+try_store() { try_package "guard/$1" "$2" "$3" main.go "$1.go"; }
+
+# try_framework DIRECTORY VERSION locks a route on Redis.
+try_framework() { try_package "$1" "$2" redis.sock "${1##*/}.go" redisstore.go; }
 
 # try_command VERSION: a second run under the lock of the first must exit with 75, for "held".
 try_command() {
@@ -98,7 +106,7 @@ try_etcd_command() (
 	cd etcd-command
 	go mod init build 2>get.log
 	go get -tool "$module/guard/etcdstore/cmd/holdfast@$1" 2>get.log || fail "$(cat get.log)"
-	pin=$(pin_of etcdstore)
+	pin=$(pin_of guard/etcdstore)
 	[ "$(version_in . "$module")" = "$pin" ] || fail "the command is missing from $pin; run make pin"
 	go install tool
 	"$GOBIN/holdfast" run --store "unix://$work/redis.sock" installed -- true
@@ -106,8 +114,8 @@ try_etcd_command() (
 	echo "ok  holdfast with etcd"
 )
 
-for dir in $store_modules; do
-	pin=$(pin_of "${dir#guard/}")
+for dir in $pinned_modules; do
+	pin=$(pin_of "$dir")
 	revision=$pin
 	if [[ $pin =~ [0-9]{14}-([0-9a-f]{12})$ ]]; then revision=${BASH_REMATCH[1]}; fi
 	git merge-base --is-ancestor "$revision" HEAD ||
@@ -141,6 +149,7 @@ git config --file "$work/gitconfig" "url.file://$work/repository.insteadOf" "htt
 try_store redisstore $query redis.sock
 try_store etcdstore $query etcd:0
 try_store zkstore $query zookeeper.address
+for dir in $framework_modules; do try_framework "$dir" $query; done
 try_command $query
 try_etcd_command $query
 main_version=$(version_in redisstore "$module")
@@ -157,5 +166,10 @@ export GOPROXY=file://$work/proxy GONOPROXY=none GOSUMDB=off
 try_store etcdstore "$etcdstore_version" etcd:0
 rm -rf modules
 try_store zkstore "$zkstore_version" zookeeper.address
+for dir in $framework_modules; do
+	version=$(version_in "${dir##*/}" "$module/$dir")
+	rm -rf modules
+	try_framework "$dir" "$version"
+done
 try_store redisstore "$main_version" redis.sock
 try_command "$main_version"

@@ -2,7 +2,10 @@
 # What the scripts beside this file share. They run in the root of the repository.
 
 module=$(go list -m)
-store_modules='guard/etcdstore guard/zkstore' # These are public too.
+# These modules are public too. Each requires a version of the main module, which pin.sh sets.
+store_modules='guard/etcdstore guard/zkstore'
+framework_modules='middleware/ginguard'
+pinned_modules="$store_modules $framework_modules"
 
 timing='/timing(/|$)' # These packages depend on real time, so they run alone and make test leaves them out.
 

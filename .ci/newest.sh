@@ -25,3 +25,8 @@ test_upgraded
 cd ../zkstore
 go get github.com/go-zookeeper/zk@latest
 test_upgraded
+
+# gin-contrib/gzip, which only the tests use, stays, because its newer releases need a newer Go.
+cd ../../middleware/ginguard
+go get github.com/gin-gonic/gin@latest
+test_upgraded

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Sets the version of the main module that guard/etcdstore and guard/zkstore require:
+# Sets the version of the main module that the other public modules require:
 #
 #	.ci/pin.sh [COMMIT|TAG]    by default the newest commit that HEAD shares with main
 #
@@ -28,6 +28,6 @@ else
 	version=${tag%.*}.$((${tag##*.} + 1))-0.$suffix
 fi
 
-for dir in $store_modules; do go -C "$dir" mod edit -require="$module@$version"; done
+for dir in $pinned_modules; do go -C "$dir" mod edit -require="$module@$version"; done
 each_module go mod tidy
-echo "$store_modules: $version"
+echo "$pinned_modules: $version"

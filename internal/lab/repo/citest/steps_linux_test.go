@@ -27,7 +27,9 @@ case $call in *"$FAILS"*) exit 255 ;; esac
 func standInRepository(t *testing.T) string {
 	t.Helper()
 	files := fstest.MapFS{".ci/setup": {}}
-	for _, dir := range []string{".", "nested", "guard/etcdstore", "guard/zkstore", "internal/lab", "internal/lab/clientgo"} {
+	for _, dir := range []string{
+		".", "nested", "guard/etcdstore", "guard/zkstore", "middleware/ginguard", "internal/lab", "internal/lab/clientgo",
+	} {
 		files[filepath.Join(dir, "go.mod")] = &fstest.MapFile{}
 	}
 	for _, dir := range []string{"compat", "model", "stores/pgstore"} {
@@ -73,10 +75,10 @@ func TestEveryStepRunsAndAnyFailureFailsTheCheck(t *testing.T) {
 		{
 			together: []string{
 				"gofmt", "mod tidy", "golangci-lint", "workflow.sh", "api.sh", "standin in root",
-				" . in pgstore", " . in etcdstore", " . in zkstore", "./compat/...", "./repo/...",
+				" . in pgstore", " . in etcdstore", " . in zkstore", "standin in ginguard", "./compat/...", "./repo/...",
 			},
 			alone: []string{"redlock/timing in root"},
-			fails: []string{none, "golangci-lint", "standin in root", " . in pgstore", "./compat/...", "redlock/timing"},
+			fails: []string{none, "golangci-lint", "standin in root", " . in pgstore", "standin in ginguard", "./compat/...", "redlock/timing"},
 		},
 		{
 			args: []string{"release"},
@@ -85,7 +87,7 @@ func TestEveryStepRunsAndAnyFailureFailsTheCheck(t *testing.T) {
 				"standin in root", "standin in nested", "standin in compat",
 			},
 			alone: []string{
-				"timing in root", "timing in etcdstore", "timing in zkstore", "timing in lab", "timing in nested",
+				"timing in root", "timing in etcdstore", "timing in zkstore", "timing in lab", "timing in ginguard", "timing in nested",
 				"make clientgo", "-logs", "-control", "-ensemble", "-bench", "-zookeeper 200", "-control",
 			},
 			fails: []string{

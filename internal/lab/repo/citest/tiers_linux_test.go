@@ -80,10 +80,10 @@ func TestAReleaseRunsEveryTest(t *testing.T) {
 }
 
 func TestACommitTestsTheCoreEachStoreAndTheNewestRelease(t *testing.T) {
-	tested := dryRun(t, "commit", "core", "contracts", "compat", "redlock")
+	tested := dryRun(t, "commit", "core", "contracts", "frameworks", "compat", "redlock")
 	for _, dir := range []string{
 		"guard", "guard/internal/renew", "guard/job", "guard/redisstore", "guard/redisstore/internal/lane", "guard/redlock",
-		"middleware/httpguard", "middleware/grpcguard", "middleware/lockpage", "otelx",
+		"middleware/httpguard", "middleware/ginguard", "middleware/grpcguard", "middleware/lockpage", "otelx",
 	} {
 		assert.Subset(t, tested[dir], []string{"-race", "-short"}, dir)
 	}

@@ -45,7 +45,7 @@ func list(t *testing.T, dir, goos string) *checker {
 
 func TestPackagesImportWhatTheTableAllows(t *testing.T) {
 	for _, goos := range []string{"linux", "darwin", "windows"} {
-		for _, dir := range []string{"", "/guard/etcdstore", "/guard/zkstore"} {
+		for _, dir := range []string{"", "/guard/etcdstore", "/guard/zkstore", "/middleware/ginguard"} {
 			c := list(t, root+dir, goos)
 			require.Contains(t, c.all, module+"/guard")
 			for _, p := range c.all {
@@ -85,7 +85,8 @@ func TestRowsAgreeOnWhatNobodyMayImport(t *testing.T) {
 		assert.False(t, allows(r, "otelx"), "%s may import otelx", r.pkg)
 		for _, m := range table {
 			shows := r.pkg == "internal/command/demo" && m.pkg == "middleware/lockpage"
-			if matches("middleware/...", m.pkg) && !shows {
+			adapts := r.pkg == "middleware/ginguard" && m.pkg == "middleware/httpguard"
+			if matches("middleware/...", m.pkg) && !shows && !adapts {
 				assert.False(t, allows(r, m.pkg), "%s may import %s", r.pkg, m.pkg)
 			}
 		}
@@ -99,6 +100,12 @@ func TestNobodyElseBuildsTheClientsOfEtcdAndZooKeeper(t *testing.T) {
 	require.NoError(t, err)
 	assert.NotContains(t, string(modules), "go.etcd.io")
 	assert.NotContains(t, string(modules), "zookeeper")
+}
+
+func TestTheMainModuleDoesNotRequireGin(t *testing.T) {
+	modules, err := os.ReadFile(root + "/go.mod")
+	require.NoError(t, err)
+	assert.NotContains(t, string(modules), "github.com/gin-")
 }
 
 func TestPackageOfTestsNeedsNoRow(t *testing.T) {

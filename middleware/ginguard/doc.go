@@ -1,0 +1,47 @@
+// Package ginguard runs handlers of gin under a distributed lock, or once for each Idempotency-Key. It is a module of
+// its own, so that other programs do not get gin.
+//
+//	router := gin.New()
+//	router.Use(gin.Logger(), ginguard.Track(locks), gzip.Gzip(gzip.DefaultCompression), gin.Recovery(), answerErrors)
+//	router.POST("/orders/:id/pay", ginguard.New(locks.Class("order"), httpguard.Int("id")), pay)
+//
+// [New], [Idempotent] and [Track] take the keys and options of package [httpguard], whose comment has the status
+// codes and the rules for waiting, request bodies and unfinished responses. [Key] makes a key that reads the
+// gin.Context.
+//
+// Pass c.Request.Context() to the work, or set the engine's ContextWithFallback. Otherwise c is not cancelled when
+// the lock is lost, and has no fencing token.
+//
+// # Order of middlewares
+//
+// From the outside in: tracing and the logger, Track, compression, the recovery, the middleware that answers for
+// c.Errors, authentication, Idempotent, New, the handler. gin-contrib/gzip sends the status when it returns, so
+// a recovery or an error middleware outside it could only answer with 200.
+//
+// The lock is held until the handlers after New have returned. So a timeout middleware that runs them on another
+// goroutine must not come after New.
+//
+// # Differences
+//
+// A request that meets no fault gets the same status, headers and body as without these middlewares, and gin's
+// logger sees the same. These are the exceptions:
+//
+//   - Idempotent buffers up to 64 KiB even after Flush, and its connection cannot be hijacked.
+//   - Idempotent discards what a handler has written before a panic, and answers 500 in place of a body that is
+//     shorter than its Content-Length.
+//   - A panic with [net/http.ErrAbortHandler] breaks the response off. gin's recovery alone would complete it.
+//   - New passes on only the first 64 KiB of the body of a HEAD request, so the logger counts fewer bytes.
+//   - Behind gzip, the logger shows the status that was sent where it would show a later one, or -1 for an event.
+//
+// A deadline that passes and a client that leaves count as faults. If a handler under New or Idempotent then calls
+// c.Error and writes nothing, the answer is httpguard's 500 or 499. Whenever httpguard has answered in a handler's
+// place, whatever the middlewares outside write is dropped.
+//
+// # Responses that break off
+//
+// A response that has begun breaks off if its lock is lost or a shutdown cuts it short, also behind gzip and the
+// recovery. That needs no Track, but each wrapper of c.Writer has to embed gin.ResponseWriter or have Unwrap.
+//
+// [gin.Engine.HandleContext] writes past all middlewares, so its response is not held back until the lock is released.
+// It breaks off only if the client has not received all of it.
+package ginguard

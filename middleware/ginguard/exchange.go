@@ -1,0 +1,113 @@
+package ginguard
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/holdfast-go/holdfast/internal/httpadapter"
+)
+
+// exchange is the passage of one request through one middleware. The response flows from the handlers through
+// the writers slot and handler into httpguard, and from there through client into gin's writer.
+type exchange struct {
+	gin      *gin.Context
+	outer    *exchange       // It is that of the next middleware of this package further out, or nil.
+	original *http.Request   // It is the request as the middleware found it.
+	request  *http.Request   // It is the copy that httpguard gets.
+	ctx      context.Context // It is the context that the handlers got, or nil if they have not run.
+
+	slot    slot
+	handler handlerWriter
+	client  clientWriter
+	notes   httpadapter.Notes
+
+	begun       bool // The handlers have begun their response, which an inner middleware may still hold back.
+	knownErrors int  // c.Errors had this length when they began it, or until then when they were called.
+	returned    bool // The handlers have returned or panicked.
+}
+
+type exchangeKey struct{}
+
+func exchangeOf(r *http.Request) *exchange {
+	x, _ := r.Context().Value(exchangeKey{}).(*exchange)
+	return x
+}
+
+func newExchange(c *gin.Context) *exchange {
+	x := &exchange{gin: c, original: c.Request}
+	x.client = clientWriter{ResponseWriter: c.Writer, exchange: x}
+	if outer := exchangeOf(c.Request); outer != nil && outer.gin == c { // A sub-request has another gin.Context.
+		x.outer = outer
+	}
+	x.request = c.Request.WithContext(context.WithValue(c.Request.Context(), exchangeKey{}, x))
+	x.request.Pattern = c.FullPath() // It names the route in errors.
+	for _, param := range c.Params {
+		x.request.SetPathValue(param.Key, param.Value)
+	}
+	return x
+}
+
+// runChain runs the remaining handlers with the writer and the request that httpguard has made for them.
+func (x *exchange) runChain(w http.ResponseWriter, r *http.Request) {
+	c := x.gin
+	r.Pattern = x.original.Pattern
+	x.ctx, c.Request = r.Context(), r
+	if skipped := w == http.ResponseWriter(&x.client); skipped {
+		c.Next()
+		return
+	}
+	x.knownErrors = len(c.Errors)
+	x.handler = newHandlerWriter(x, w)
+	x.slot.ResponseWriter = &x.handler
+	c.Writer = &x.slot
+	defer x.endChain()
+	c.Next()
+	if abortWasRecovered(c) {
+		panic(http.ErrAbortHandler)
+	}
+}
+
+func (x *exchange) endChain() {
+	x.returned = true
+	x.handler.end()
+	x.notes.Failed = x.failed()
+}
+
+// noteBegun records that the handlers have begun their response, also for the middlewares further out.
+func (x *exchange) noteBegun() {
+	for e := x; e != nil && !e.begun; e = e.outer {
+		e.begun, e.knownErrors = true, len(e.gin.Errors)
+	}
+}
+
+// failed reports whether the handlers have reported an error that their response does not show. An error that
+// comes before the body was answered by that. One that comes later is only for the log, unless the chain was aborted.
+func (x *exchange) failed() bool {
+	reported := len(x.gin.Errors) > x.knownErrors
+	if !reported || x.handler.status >= http.StatusBadRequest {
+		return false
+	}
+	return !x.begun || x.gin.IsAborted()
+}
+
+// finish leaves the gin.Context as the middlewares outside would find it without this one.
+func (x *exchange) finish() {
+	c, outside := x.gin, x.client.ResponseWriter
+	// The server removes the uploaded files of the request that it has made.
+	x.original.MultipartForm = cmp.Or(c.Request.MultipartForm, x.request.MultipartForm)
+	if refused := x.ctx == nil; refused {
+		c.Abort()
+		return
+	}
+	c.Request = c.Request.WithContext(contextAfter(x.original.Context(), x.ctx, c.Request.Context()))
+	x.slot.ResponseWriter = outside
+	switch {
+	case x.notes.Replaced:
+		c.Writer = closedWriter{outside}
+	case c.Writer == gin.ResponseWriter(&x.slot):
+		c.Writer = outside
+	}
+}

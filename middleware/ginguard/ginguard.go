@@ -1,0 +1,80 @@
+package ginguard
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/middleware/httpguard"
+)
+
+// New returns a middleware that runs the handlers after it while it holds the lock that key names. The parameters
+// of the route are the path values of [httpguard.Int] and [httpguard.PathValue]. If the request does not get the
+// lock, New answers it and aborts the chain.
+//
+// The options, status codes and panics are those of [httpguard.New].
+func New(locks *guard.Guard, key httpguard.Key, opts ...httpguard.Option) gin.HandlerFunc {
+	return adapt(httpguard.New(locks, key, opts...))
+}
+
+// Idempotent returns a middleware that runs the handlers after it at most once for each caller and
+// Idempotency-Key, and replays their response for keep. The options, status codes and panics are those of
+// [httpguard.Idempotent].
+//
+// It stores only what the handlers after it have written. A handler may leave its answer to a middleware
+// outside, by calling c.Error without a body or a status of 400 and above. The first request then gets that
+// middleware's answer, and repeats get 500 with the code "lost". To replay the answer itself, put that
+// middleware after Idempotent too. Repeats also get the 500 if a handler reports an error and aborts the chain
+// after its body has begun, as gin does when rendering fails, or if it calls [gin.Engine.HandleContext].
+//
+// Idempotent knows of a failure only by its status or by c.Error. If a handler passes its result
+// to a middleware outside in another way, such as c.Set, repeats get an empty 200.
+func Idempotent(locks *guard.Guard, caller httpguard.Key, keep time.Duration, opts ...httpguard.Option) gin.HandlerFunc {
+	return adapt(httpguard.Idempotent(locks, caller, keep, opts...))
+}
+
+// Track returns a middleware that makes a shutdown of locks wait for each request, as [httpguard.Track] does.
+// Put it before compression and the recovery, and after tracing and the logger.
+//
+// If a response breaks off, those outer middlewares find [http.ErrAbortHandler] in c.Errors. Track lets that panic
+// pass only if it cannot end the response in another way, as with an httptest.ResponseRecorder.
+func Track(locks *guard.Guard, opts ...httpguard.Option) gin.HandlerFunc {
+	track := adapt(httpguard.Track(locks, opts...))
+	return func(c *gin.Context) {
+		defer absorbAbort(c, c.Writer)
+		track(c)
+	}
+}
+
+// Key returns a key that reads the gin.Context, for example the user whom the authentication has left there. The
+// rules of [httpguard.Key] apply to f, and it must not keep c.
+//
+// The key works with the middlewares of this package, also inside [httpguard.Join]. With others it returns
+// an error that matches guard.ErrInvalid. Key panics if f is nil.
+func Key(f func(c *gin.Context) (parts []string, err error)) httpguard.Key {
+	if f == nil {
+		panic("ginguard: Key: the function is nil")
+	}
+	return func(r *http.Request) ([]string, error) {
+		x := exchangeOf(r)
+		if x == nil {
+			return nil, fmt.Errorf("ginguard: a Key needs a middleware of this package: %w", guard.ErrInvalid)
+		}
+		return f(x.gin)
+	}
+}
+
+// adapt builds the route of middleware once. Each request brings the rest of gin's chain in its context.
+func adapt(middleware func(http.Handler) http.Handler) gin.HandlerFunc {
+	route := middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		exchangeOf(r).runChain(w, r)
+	}))
+	return func(c *gin.Context) {
+		x := newExchange(c)
+		defer x.finish()
+		route.ServeHTTP(&x.client, x.request)
+	}
+}
