@@ -1,4 +1,5 @@
-// Package ginlock puts locks on routes of gin.
+// Package ginlock is a fixture: the adapter for gin that users have copied from earlier releases, and that has to
+// keep working. Do not change it. New programs use the module middleware/ginguard.
 package ginlock
 
 import (

@@ -18,7 +18,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
-	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
 // end is one way in which a request can end.
@@ -97,8 +96,8 @@ func TestEveryWayToEndBehindEveryRouter(t *testing.T) {
 			for name, e := range ends {
 				t.Run(router+"/"+proto+"/"+name, func(t *testing.T) {
 					t.Parallel()
-					e.run(t, func(lock func(http.Handler) http.Handler, h http.HandlerFunc) *httptest.Server {
-						return start(t, mount(lock, h), http2)
+					e.run(t, func(orders *guard.Guard, h http.HandlerFunc) *httptest.Server {
+						return start(t, mount(orders, h), http2)
 					})
 				})
 			}
@@ -106,7 +105,7 @@ func TestEveryWayToEndBehindEveryRouter(t *testing.T) {
 	}
 }
 
-func (e end) run(t *testing.T, serve func(func(http.Handler) http.Handler, http.HandlerFunc) *httptest.Server) {
+func (e end) run(t *testing.T, serve func(*guard.Guard, http.HandlerFunc) *httptest.Server) {
 	e.store.Store = memstore.New()
 	over := make(chan guard.Outcome, 1)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -124,7 +123,7 @@ func (e end) run(t *testing.T, serve func(func(http.Handler) http.Handler, http.
 		time.AfterFunc(e.rival, func() { _ = e.store.Store.Release(context.Background(), lease) })
 	}
 	var runs atomic.Int32
-	s := serve(httpguard.New(orders, httpguard.Int("id")), func(w http.ResponseWriter, r *http.Request) {
+	s := serve(orders, func(w http.ResponseWriter, r *http.Request) {
 		runs.Add(1)
 		e.handler(w, r)
 	})

@@ -1,4 +1,4 @@
-// Package routers_test runs one table of requests behind every router that has an example.
+// Package routers_test runs one table of requests behind every supported router.
 package routers_test
 
 import (
@@ -14,46 +14,57 @@ import (
 	"github.com/labstack/echo/v4"
 	echomiddleware "github.com/labstack/echo/v4/middleware"
 
+	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/examples/echolock"
 	"github.com/holdfast-go/holdfast/internal/examples/ginlock"
 	"github.com/holdfast-go/holdfast/internal/examples/muxlock"
+	"github.com/holdfast-go/holdfast/middleware/ginguard"
+	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
 // routers mount h under a lock at /orders/{id}, with the recovery that is usual there.
-var routers = map[string]func(lock func(http.Handler) http.Handler, h http.HandlerFunc) http.Handler{
-	"net/http": func(lock func(http.Handler) http.Handler, h http.HandlerFunc) http.Handler {
+var routers = map[string]func(orders *guard.Guard, h http.HandlerFunc) http.Handler{
+	"net/http": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
 		m := http.NewServeMux()
-		m.Handle("/orders/{id}", lock(h))
+		m.Handle("/orders/{id}", byID(orders)(h))
 		return recovered(m)
 	},
-	"chi": func(lock func(http.Handler) http.Handler, h http.HandlerFunc) http.Handler {
+	"chi": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
 		r := chi.NewRouter()
 		r.Use(middleware.Recoverer)
-		r.With(lock).Handle("/orders/{id}", h)
+		r.With(byID(orders)).Handle("/orders/{id}", h)
 		return r
 	},
-	"echo": func(lock func(http.Handler) http.Handler, h http.HandlerFunc) http.Handler {
+	"echo": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
 		e := echo.New()
 		e.Use(echomiddleware.Recover())
 		e.Any("/orders/:id", func(c echo.Context) error {
 			h(c.Response(), c.Request())
 			return c.Request().Context().Err() // as a query would
-		}, echolock.On(lock))
+		}, echolock.On(byID(orders)))
 		return e
 	},
-	"gin": func(lock func(http.Handler) http.Handler, h http.HandlerFunc) http.Handler {
+	"gin": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
 		g := gin.New()
 		g.Use(gin.Recovery())
-		g.Any("/orders/:id", ginlock.On(lock), gin.WrapF(h))
+		g.Any("/orders/:id", ginguard.New(orders, httpguard.Int("id")), gin.WrapF(h))
 		return g
 	},
-	"gorilla": func(lock func(http.Handler) http.Handler, h http.HandlerFunc) http.Handler {
+	"gin with the copied adapter": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
+		g := gin.New()
+		g.Use(gin.Recovery())
+		g.Any("/orders/:id", ginlock.On(byID(orders)), gin.WrapF(h))
+		return g
+	},
+	"gorilla": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
 		r := mux.NewRouter()
 		r.Use(muxlock.PathValues)
-		r.Handle("/orders/{id}", lock(h))
+		r.Handle("/orders/{id}", byID(orders)(h))
 		return recovered(r)
 	},
 }
+
+func byID(orders *guard.Guard) wrapper { return httpguard.New(orders, httpguard.Int("id")) }
 
 // recovered is a simple recovery, which also keeps http.ErrAbortHandler from the server.
 func recovered(next http.Handler) http.Handler {

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/internal/examples/echolock"
 	"github.com/holdfast-go/holdfast/internal/examples/ginlock"
+	"github.com/holdfast-go/holdfast/middleware/ginguard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
@@ -71,9 +72,18 @@ func behindEcho(adapter echo.MiddlewareFunc, h echo.HandlerFunc) http.Handler {
 	return router
 }
 
-func behindGin(lock wrapper, h gin.HandlerFunc) http.Handler {
+type ginMount = func(lock middlewares, h gin.HandlerFunc) http.Handler
+
+func behindGin(lock middlewares, h gin.HandlerFunc) http.Handler {
 	router := gin.New()
-	router.Use(ginlock.On(lock), gin.Recovery())
+	router.Use(lock.ofGin()...)
+	router.POST("/", gin.Recovery(), h)
+	return router
+}
+
+func behindCopiedAdapter(lock middlewares, h gin.HandlerFunc) http.Handler {
+	router := gin.New()
+	router.Use(ginlock.On(lock.wrap), gin.Recovery())
 	router.POST("/", h)
 	return router
 }
@@ -82,28 +92,28 @@ func behindGin(lock wrapper, h gin.HandlerFunc) http.Handler {
 // status use the given one.
 var exports = map[string]struct {
 	statuses []int
-	route    func(lock wrapper, status int) http.Handler
+	route    func(lock middlewares, status int) http.Handler
 }{
-	"WriteHeader first": {[]int{200, 201, 206}, func(lock wrapper, status int) http.Handler {
-		return lock(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	"WriteHeader first": {[]int{200, 201, 206}, func(lock middlewares, status int) http.Handler {
+		return lock.wrap(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.WriteHeader(status)
 			export(w, r)
 		}))
 	}},
-	"a deferred Flush": {[]int{200}, func(lock wrapper, _ int) http.Handler { return lock(http.HandlerFunc(exportBuffered)) }},
-	"chi's Compress": {[]int{200}, func(lock wrapper, _ int) http.Handler {
-		return lock(chimiddleware.Compress(gzip.BestSpeed)(http.HandlerFunc(export)))
+	"a deferred Flush": {[]int{200}, func(lock middlewares, _ int) http.Handler { return lock.wrap(http.HandlerFunc(exportBuffered)) }},
+	"chi's Compress": {[]int{200}, func(lock middlewares, _ int) http.Handler {
+		return lock.wrap(chimiddleware.Compress(gzip.BestSpeed)(http.HandlerFunc(export)))
 	}},
-	"a deferred Flush with Compress outside": {[]int{200}, func(lock wrapper, _ int) http.Handler {
-		return chimiddleware.Compress(gzip.BestSpeed)(lock(http.HandlerFunc(exportBuffered)))
+	"a deferred Flush with Compress outside": {[]int{200}, func(lock middlewares, _ int) http.Handler {
+		return chimiddleware.Compress(gzip.BestSpeed)(lock.wrap(http.HandlerFunc(exportBuffered)))
 	}},
-	"chi's WrapResponseWriter": {[]int{200}, func(lock wrapper, _ int) http.Handler {
-		return lock(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	"chi's WrapResponseWriter": {[]int{200}, func(lock middlewares, _ int) http.Handler {
+		return lock.wrap(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			export(chimiddleware.NewWrapResponseWriter(w, r.ProtoMajor), r)
 		}))
 	}},
-	"silence behind gzip": {[]int{200}, func(lock wrapper, _ int) http.Handler {
-		return lock(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	"silence behind gzip": {[]int{200}, func(lock middlewares, _ int) http.Handler {
+		return lock.wrap(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Encoding", "gzip")
 			compressed := gzip.NewWriter(w)
 			defer compressed.Close()
@@ -113,14 +123,14 @@ var exports = map[string]struct {
 		}))
 	}},
 	// Like older copies of echolock, WrapMiddleware lets echo call WriteHeader for the handler.
-	"echo's plain response": {[]int{200}, func(lock wrapper, _ int) http.Handler {
-		return behindEcho(echo.WrapMiddleware(lock), echo.WrapHandler(http.HandlerFunc(export)))
+	"echo's plain response": {[]int{200}, func(lock middlewares, _ int) http.Handler {
+		return behindEcho(echo.WrapMiddleware(lock.wrap), echo.WrapHandler(http.HandlerFunc(export)))
 	}},
-	"echo and a deferred Flush": {[]int{200}, func(lock wrapper, _ int) http.Handler {
-		return behindEcho(echolock.On(lock), echo.WrapHandler(http.HandlerFunc(exportBuffered)))
+	"echo and a deferred Flush": {[]int{200}, func(lock middlewares, _ int) http.Handler {
+		return behindEcho(echolock.On(lock.wrap), echo.WrapHandler(http.HandlerFunc(exportBuffered)))
 	}},
-	"echo's Stream": {[]int{200, 201}, func(lock wrapper, status int) http.Handler {
-		return behindEcho(echolock.On(lock), func(c echo.Context) error {
+	"echo's Stream": {[]int{200, 201}, func(lock middlewares, status int) http.Handler {
+		return behindEcho(echolock.On(lock.wrap), func(c echo.Context) error {
 			ctx := c.Request().Context()
 			rows, sink := io.Pipe()
 			go func() {
@@ -130,20 +140,30 @@ var exports = map[string]struct {
 			return c.Stream(status, "text/plain", rows)
 		})
 	}},
-	"gin's Status and a deferred Flush": {[]int{200, 201}, func(lock wrapper, status int) http.Handler {
-		return behindGin(lock, func(c *gin.Context) {
+	"gin's Status and a deferred Flush":                 {[]int{200, 201}, statusAndDeferredFlush(behindGin)},
+	"gin's Status and silence":                          {[]int{200, 201}, statusAndSilence(behindGin)},
+	"gin's Status and a deferred Flush, copied adapter": {[]int{200, 201}, statusAndDeferredFlush(behindCopiedAdapter)},
+	"gin's Status and silence, copied adapter":          {[]int{200, 201}, statusAndSilence(behindCopiedAdapter)},
+}
+
+func statusAndDeferredFlush(mount ginMount) func(middlewares, int) http.Handler {
+	return func(lock middlewares, status int) http.Handler {
+		return mount(lock, func(c *gin.Context) {
 			c.Status(status)
 			exportBuffered(c.Writer, c.Request)
 		})
-	}},
-	"gin's Status and silence": {[]int{200, 201}, func(lock wrapper, status int) http.Handler {
-		return behindGin(lock, func(c *gin.Context) {
+	}
+}
+
+func statusAndSilence(mount ginMount) func(middlewares, int) http.Handler {
+	return func(lock middlewares, status int) http.Handler {
+		return mount(lock, func(c *gin.Context) {
 			c.Status(status)
 			if query(c.Request.Context()) {
 				c.Writer.WriteString(wholeExport)
 			}
 		})
-	}},
+	}
 }
 
 // guarding is one way to use the middlewares.
@@ -156,19 +176,36 @@ var guardings = map[string]guarding{
 	"all three":  {track: true, idempotent: true, lock: true},
 }
 
-func (g guarding) with(locks *guard.Guard) wrapper {
-	return func(h http.Handler) http.Handler {
-		if g.lock {
-			h = httpguard.New(locks, httpguard.Header("User"))(h)
-		}
-		if g.idempotent {
-			h = httpguard.Idempotent(locks, httpguard.Header("User"), time.Hour)(h)
-		}
-		if g.track {
-			h = httpguard.Track(locks)(h)
-		}
-		return h
+// middlewares are those of a guarding on one replica.
+type middlewares struct {
+	guarding
+	locks *guard.Guard
+}
+
+func (m middlewares) wrap(h http.Handler) http.Handler {
+	if m.lock {
+		h = httpguard.New(m.locks, httpguard.Header("User"))(h)
 	}
+	if m.idempotent {
+		h = httpguard.Idempotent(m.locks, httpguard.Header("User"), time.Hour)(h)
+	}
+	if m.track {
+		h = httpguard.Track(m.locks)(h)
+	}
+	return h
+}
+
+func (m middlewares) ofGin() (chain gin.HandlersChain) {
+	if m.track {
+		chain = append(chain, ginguard.Track(m.locks))
+	}
+	if m.idempotent {
+		chain = append(chain, ginguard.Idempotent(m.locks, httpguard.Header("User"), time.Hour))
+	}
+	if m.lock {
+		chain = append(chain, ginguard.New(m.locks, httpguard.Header("User")))
+	}
+	return chain
 }
 
 // received is what a client has got. It is zero if the response has broken off.
@@ -179,10 +216,10 @@ type received struct {
 }
 
 // postDuringShutdown sends a request to a new replica, which begins to shut down a second later.
-func (g guarding) postDuringShutdown(t *testing.T, store guard.Store, drain time.Duration, route func(wrapper) http.Handler) received {
+func (g guarding) postDuringShutdown(t *testing.T, store guard.Store, drain time.Duration, route func(middlewares) http.Handler) received {
 	locks, err := guard.New(store)
 	require.NoError(t, err)
-	port, server := bufconn.Listen(4<<10), &http.Server{Handler: route(g.with(locks))}
+	port, server := bufconn.Listen(4<<10), &http.Server{Handler: route(middlewares{g, locks})}
 	go server.Serve(port)
 	stopped := make(chan error)
 	defer func() { <-stopped }()
@@ -217,7 +254,7 @@ func eachExport(t *testing.T, check func(t *testing.T, g guarding, status int, p
 					synctest.Test(t, func(t *testing.T) {
 						store := memstore.New()
 						check(t, g, status, func(drain time.Duration) received {
-							return g.postDuringShutdown(t, store, drain, func(lock wrapper) http.Handler { return e.route(lock, status) })
+							return g.postDuringShutdown(t, store, drain, func(lock middlewares) http.Handler { return e.route(lock, status) })
 						})
 					})
 				})
@@ -269,8 +306,10 @@ func TestGinKeepsTheAnswerOfACancelledHandlerThatHasProvablyFinished(t *testing.
 	} {
 		for name, g := range guardings {
 			synctest.Test(t, func(t *testing.T) {
-				got := g.postDuringShutdown(t, memstore.New(), time.Second, func(lock wrapper) http.Handler { return behindGin(lock, handler) })
-				assert.Equal(t, want, got, name)
+				for _, mount := range []ginMount{behindGin, behindCopiedAdapter} {
+					got := g.postDuringShutdown(t, memstore.New(), time.Second, func(lock middlewares) http.Handler { return mount(lock, handler) })
+					assert.Equal(t, want, got, name)
+				}
 			})
 		}
 	}

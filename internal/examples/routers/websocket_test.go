@@ -13,7 +13,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
-	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
 func TestAWebSocketHoldsTheLockBehindEveryRouter(t *testing.T) {
@@ -23,7 +22,7 @@ func TestAWebSocketHoldsTheLockBehindEveryRouter(t *testing.T) {
 			defer cancel()
 			locks, err := guard.New(memstore.New())
 			require.NoError(t, err)
-			server := httptest.NewServer(route(httpguard.New(locks, httpguard.Int("id")), func(w http.ResponseWriter, r *http.Request) {
+			server := httptest.NewServer(route(locks, func(w http.ResponseWriter, r *http.Request) {
 				conn, err := websocket.Accept(w, r, nil)
 				if !assert.NoError(t, err) {
 					return
