@@ -29,6 +29,7 @@
 // # Servers and operations
 //
 //	middleware/httpguard  a lock for each HTTP route
+//	middleware/ginguard   the same for gin, in a module of its own
 //	middleware/grpcguard  a lock for each gRPC method
 //	middleware/lockpage   a web page that shows holders and waiters
 //	otelx                 OpenTelemetry spans and metrics
