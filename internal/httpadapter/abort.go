@@ -52,7 +52,7 @@ func embeddedIn(w http.ResponseWriter) http.ResponseWriter {
 	if err != nil || !value.CanInterface() {
 		return nil
 	}
-	inner, _ := value.Interface().(http.ResponseWriter)
+	inner, _ := reflect.TypeAssert[http.ResponseWriter](value)
 	return inner
 }
 

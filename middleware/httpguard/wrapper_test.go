@@ -88,7 +88,7 @@ func TestAHeaderThatIsSetTooLateDoesNotReachTheClientThroughALazyWriter(t *testi
 			})
 			w := httptest.NewRecorder()
 			locked.ServeHTTP(lazy{w}, get(t.Context(), "/orders/42"))
-			sent := w.Result().Header //nolint:bodyclose // A recorder has no connection.
+			sent := w.Result().Header
 			assert.Equal(t, "yes", sent.Get("Early"))
 			assert.Empty(t, sent.Get("Late"))
 			assert.Equal(t, "yes", w.Header().Get("Late"), "it may be a trailer")
