@@ -3,7 +3,15 @@
 // A released adapter has to build with every later main module, so no name here may be removed or changed.
 package httpadapter
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/holdfast-go/holdfast/internal/scope"
+)
+
+// BegunKey is the context key under which httpguard keeps whether the work of a request has begun. An adapter
+// copies its value to the middlewares outside, which answer for the handler's errors.
+type BegunKey struct{ scope.Key }
 
 // Notes are the facts about one response that an http.ResponseWriter cannot carry. Each request has its own for
 // each middleware, and they belong to the goroutine of its handler.
@@ -12,7 +20,10 @@ type Notes struct {
 	// The adapter sets it, because its framework calls WriteHeader only later.
 	CauseAtStatus error
 
-	// Failed is set by the adapter if the handler has reported an error that its response does not show.
+	// Unsent is set by the adapter if the handler has returned without beginning its response. It may have chosen a status.
+	Unsent bool
+
+	// Failed is set by the adapter if the handler has reported a failure that its response does not show.
 	Failed bool
 
 	// Bypassed is set by the adapter if the response has begun on a path that avoids httpguard's writer.

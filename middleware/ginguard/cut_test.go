@@ -246,3 +246,40 @@ func TestABodyWhoseSourceFailsAtTheDeadlineIsNoSuccess(t *testing.T) {
 		assert.Equal(t, http.StatusInternalServerError, w.Code)
 	})
 }
+
+func TestAStatusFromBeforeTheDeadlineDoesNotShowThatTheHandlerHasFinished(t *testing.T) {
+	for way, want := range map[string]int{"Status": 500, "Status with 204": 500, "Status with 404": 404, "IndentedJSON": 201} {
+		for _, order := range []string{"lock", "idempotent", "track idempotent lock"} {
+			synctest.Test(t, func(t *testing.T) {
+				router := route(newLocks(t), order, ways[way], func(c *gin.Context) { <-c.Request.Context().Done() })
+				assert.Equal(t, want, postFor(t, time.Second, router).Code, "%s under %s", way, order)
+				assert.Equal(t, want, postFor(t, time.Second, router).Code, "the repeat of %s under %s", way, order)
+			})
+		}
+	}
+}
+
+func TestAForwardedRequestKeepsItsAnswerAtADeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var router *gin.Engine
+		router = route(newLocks(t), "lock", func(c *gin.Context) {
+			<-c.Request.Context().Done()
+			c.Request.URL.Path = "/elsewhere"
+			router.HandleContext(c)
+		})
+		router.POST("/elsewhere", ways["IndentedJSON"])
+		assert.Equal(t, http.StatusCreated, postFor(t, time.Second, router).Code)
+	})
+}
+
+func TestAPanicAfterTheCancellationLeavesNoSuccess(t *testing.T) {
+	for order, cut := range map[string]fault{"recovery lock": loseLock, "track recovery errors lock": loseLock, "recovery track": shutDown} {
+		for _, way := range []string{"JSON", "a large body"} {
+			router := cutAfter(t, order, ways[way], func(ctx context.Context, store *memstore.Store, locks *guard.Guard) {
+				cut(ctx, store, locks)
+				panic(ctx.Err())
+			})
+			assert.Contains(t, []int{brokenOff, http.StatusInternalServerError}, statusOf(t, serve(t, router, false)), "%s under %s", way, order)
+		}
+	}
+}

@@ -18,29 +18,34 @@
 // c.Errors, authentication, Idempotent, New, the handler. gin-contrib/gzip sends the status when it returns, so
 // a recovery or an error middleware outside it could only answer with 200.
 //
-// The lock is held until the handlers after New have returned. So a timeout middleware that runs them on another
-// goroutine must not come after New.
+// Limit a request's time with a middleware that calls [context.WithTimeout]. One that runs the handlers on another
+// goroutine and buffers their response, as gin-contrib/timeout does, can hide that they were cut short. If you
+// use it, put it after Track and before New, whose lock is held only until the handlers after it have returned.
 //
 // # Differences
 //
 // A request that meets no fault gets the same status, headers and body as without these middlewares, and gin's
 // logger sees the same. These are the exceptions:
 //
+//   - Idempotent refuses a request whose body exceeds 1 MiB, or the limit of [httpguard.ReadAhead].
 //   - Idempotent buffers up to 64 KiB even after Flush, and its connection cannot be hijacked.
-//   - Idempotent discards what a handler has written before a panic, and answers 500 in place of a body that is
-//     shorter than its Content-Length.
+//   - Idempotent discards what a handler has written before a panic that reaches it, and answers 500 in place of
+//     a body that is shorter than its Content-Length.
 //   - A panic with [net/http.ErrAbortHandler] breaks the response off. gin's recovery alone would complete it.
 //   - New passes on only the first 64 KiB of the body of a HEAD request, so the logger counts fewer bytes.
 //   - Behind gzip, the logger shows the status that was sent where it would show a later one, or -1 for an event.
+//     The compressed size of a stream can differ too, and such a late status does not spoil the compressed body.
 //
-// A deadline that passes and a client that leaves count as faults. If a handler under New or Idempotent then calls
-// c.Error and writes nothing, the answer is httpguard's 500 or 499. Whenever httpguard has answered in a handler's
-// place, whatever the middlewares outside write is dropped.
+// A deadline that passes and a client that leaves count as faults. A handler under New or Idempotent may then return
+// without writing, with or without c.Error or an earlier successful c.Status. The answer is httpguard's 500 or 499,
+// so put a middleware that answers 504 after New. Whenever httpguard has answered in a handler's place, whatever
+// the middlewares outside write is dropped.
 //
 // # Responses that break off
 //
 // A response that has begun breaks off if its lock is lost or a shutdown cuts it short, also behind gzip and the
-// recovery. That needs no Track, but each wrapper of c.Writer has to embed gin.ResponseWriter or have Unwrap.
+// recovery. New and Idempotent need Track for that only behind a wrapper of c.Writer that hides the connection. A
+// wrapper does not hide it if it has Unwrap, or if it embeds gin.ResponseWriter and shares its header.
 //
 // [gin.Engine.HandleContext] writes past all middlewares, so its response is not held back until the lock is released.
 // It breaks off only if the client has not received all of it.

@@ -24,9 +24,8 @@ type exchange struct {
 	client  clientWriter
 	notes   httpadapter.Notes
 
-	begun       bool // The handlers have begun their response, which an inner middleware may still hold back.
-	knownErrors int  // c.Errors had this length when they began it, or until then when they were called.
-	returned    bool // The handlers have returned or panicked.
+	progress progress
+	returned bool // The handlers have returned or panicked.
 }
 
 type exchangeKey struct{}
@@ -59,7 +58,7 @@ func (x *exchange) runChain(w http.ResponseWriter, r *http.Request) {
 		c.Next()
 		return
 	}
-	x.knownErrors = len(c.Errors)
+	x.progress.knownErrors = len(c.Errors)
 	x.handler = newHandlerWriter(x, w)
 	x.slot.ResponseWriter = &x.handler
 	c.Writer = &x.slot
@@ -74,23 +73,6 @@ func (x *exchange) endChain() {
 	x.returned = true
 	x.handler.end()
 	x.notes.Failed = x.failed()
-}
-
-// noteBegun records that the handlers have begun their response, also for the middlewares further out.
-func (x *exchange) noteBegun() {
-	for e := x; e != nil && !e.begun; e = e.outer {
-		e.begun, e.knownErrors = true, len(e.gin.Errors)
-	}
-}
-
-// failed reports whether the handlers have reported an error that their response does not show. An error that
-// comes before the body was answered by that. One that comes later is only for the log, unless the chain was aborted.
-func (x *exchange) failed() bool {
-	reported := len(x.gin.Errors) > x.knownErrors
-	if !reported || x.handler.status >= http.StatusBadRequest {
-		return false
-	}
-	return !x.begun || x.gin.IsAborted()
 }
 
 // finish leaves the gin.Context as the middlewares outside would find it without this one.

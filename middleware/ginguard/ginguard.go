@@ -27,8 +27,11 @@ func New(locks *guard.Guard, key httpguard.Key, opts ...httpguard.Option) gin.Ha
 // It stores only what the handlers after it have written. A handler may leave its answer to a middleware
 // outside, by calling c.Error without a body or a status of 400 and above. The first request then gets that
 // middleware's answer, and repeats get 500 with the code "lost". To replay the answer itself, put that
-// middleware after Idempotent too. Repeats also get the 500 if a handler reports an error and aborts the chain
-// after its body has begun, as gin does when rendering fails, or if it calls [gin.Engine.HandleContext].
+// middleware after Idempotent too.
+//
+// Repeats also get the 500 if a handler calls [gin.Engine.HandleContext], or fails after a successful response has
+// begun. It has failed if it then sets a status of 400 or above, or calls c.Error. The exception is an error
+// for the log: one that follows an answer with an explicit status, and does not abort the chain.
 //
 // Idempotent knows of a failure only by its status or by c.Error. If a handler passes its result
 // to a middleware outside in another way, such as c.Set, repeats get an empty 200.
@@ -50,7 +53,7 @@ func Track(locks *guard.Guard, opts ...httpguard.Option) gin.HandlerFunc {
 }
 
 // Key returns a key that reads the gin.Context, for example the user whom the authentication has left there. The
-// rules of [httpguard.Key] apply to f, and it must not keep c.
+// rules of [httpguard.Key] apply to f, so it must not bind the body. It must not keep c either.
 //
 // The key works with the middlewares of this package, also inside [httpguard.Join]. With others it returns
 // an error that matches guard.ErrInvalid. Key panics if f is nil.
@@ -63,7 +66,10 @@ func Key(f func(c *gin.Context) (parts []string, err error)) httpguard.Key {
 		if x == nil {
 			return nil, fmt.Errorf("ginguard: a Key needs a middleware of this package: %w", guard.ErrInvalid)
 		}
-		return f(x.gin)
+		c := x.gin
+		defer func(found *http.Request) { c.Request = found }(c.Request)
+		c.Request = r // If f parses the form, Idempotent and the handlers must find it.
+		return f(c)
 	}
 }
 

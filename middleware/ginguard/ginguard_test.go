@@ -179,3 +179,16 @@ func TestTheServerFindsTheUploadedFilesThatItHasToRemove(t *testing.T) {
 	assert.Len(t, r.MultipartForm.File, 1)
 	assert.Empty(t, r.Pattern)
 }
+
+func TestAMiddlewareOutsideDoesNotSayThatAHandlerHasNotRun(t *testing.T) {
+	answer := func(c *gin.Context) {
+		c.Next()
+		httpguard.Error(c.Writer, c.Request, c.Errors.Last())
+	}
+	for order, want := range map[string]int{"lock": 500, "idempotent": 500, "track lock": 500, "track": 409, "skip": 409} {
+		locks := newLocks(t)
+		handlers := append(gin.HandlersChain{answer}, chain(locks, order)...)
+		router := route(locks, "", append(handlers, func(c *gin.Context) { c.Error(guard.ErrHeld) })...)
+		assert.Equal(t, want, post(t.Context(), router).Code, order)
+	}
+}

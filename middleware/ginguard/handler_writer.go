@@ -21,9 +21,6 @@ const (
 	byHijack
 )
 
-// notWritten is gin's size of a response that has not begun.
-const notWritten = -1
-
 var errHijackAfterBody = errors.New("ginguard: cannot hijack the connection after the body has begun")
 
 // handlerWriter behaves like gin's own writer, but writes to that of httpguard. As in gin, the status can be
@@ -35,7 +32,7 @@ type handlerWriter struct {
 
 	status  int
 	chosen  bool // The handlers have set the status or sent it, as opposed to leaving the one that they found.
-	size    int
+	size    int  // Until the response begins it is -1, or 0 behind a wrapper such as that of gin-contrib/timeout.
 	opening opening
 }
 
@@ -48,12 +45,16 @@ func (w *handlerWriter) Header() http.Header         { return w.outside.Header()
 func (w *handlerWriter) Pusher() http.Pusher         { return w.outside.Pusher() }
 func (w *handlerWriter) Status() int                 { return w.status }
 func (w *handlerWriter) Size() int                   { return w.size }
-func (w *handlerWriter) Written() bool               { return w.size != notWritten || w.outside.Written() }
+func (w *handlerWriter) Written() bool               { return w.opening != unopened || w.outside.Written() }
 func (w *handlerWriter) Unwrap() http.ResponseWriter { return w.guarded }
 
 // WriteHeader ignores the -1 with which gin renders under the current status.
 func (w *handlerWriter) WriteHeader(status int) {
-	if status <= 0 || w.Written() {
+	if status <= 0 {
+		return
+	}
+	if w.Written() {
+		w.exchange.noteLateStatus(status)
 		return
 	}
 	w.status, w.chosen = status, true
@@ -111,13 +112,14 @@ func (w *handlerWriter) begin(how opening) {
 		return
 	}
 	w.opening, w.size = how, max(w.size, 0)
-	w.exchange.noteBegun()
+	w.exchange.noteBegun(w.chosen)
 	w.passStatus()
 }
 
 // end lets httpguard see the status of a response that has not begun.
 func (w *handlerWriter) end() {
 	if w.opening == unopened {
+		w.exchange.notes.Unsent = true
 		w.passStatus()
 	}
 }

@@ -84,6 +84,8 @@ func middleware(locks *guard.Guard, name string) gin.HandlerFunc {
 		return gzip.Gzip(gzip.BestSpeed)
 	case "gzip-large":
 		return gzip.Gzip(gzip.BestSpeed, gzip.WithMinLength(1024))
+	case "counter":
+		return func(c *gin.Context) { c.Writer = &counter{ResponseWriter: c.Writer} }
 	case "recovery":
 		return gin.Recovery()
 	case "errors":
@@ -95,6 +97,11 @@ func middleware(locks *guard.Guard, name string) gin.HandlerFunc {
 	}
 	panic("no middleware is called " + name)
 }
+
+// counter is a wrapper whose size begins at 0, like that of gin-contrib/timeout. It stays in the gin.Context.
+type counter struct{ gin.ResponseWriter }
+
+func (w *counter) Size() int { return max(w.ResponseWriter.Size(), 0) }
 
 // route returns a router with one route, which has the middlewares of order and then the handlers.
 func route(locks *guard.Guard, order string, handlers ...gin.HandlerFunc) *gin.Engine {

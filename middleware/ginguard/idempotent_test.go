@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -152,4 +153,40 @@ func TestOnlyAnIdempotentStreamOutlastsItsClient(t *testing.T) {
 		router.ServeHTTP(hungUp{httptest.NewRecorder()}, order42(t.Context(), ""))
 		assert.Equal(t, want, rows, order)
 	}
+}
+
+func TestARecoveryAnswersThroughAWrapperThatWasLeftInsideIdempotent(t *testing.T) {
+	assert.Equal(t, http.StatusInternalServerError, post(t.Context(), route(newLocks(t), "recovery idempotent counter", ways["a panic"])).Code)
+}
+
+func TestHalfABodyIsNotReplayedIfItsPanicWasRecoveredInside(t *testing.T) {
+	for _, order := range []string{"idempotent recovery", "idempotent lock recovery", "idempotent recovery lock"} {
+		router := route(newLocks(t), order, ways["a panic after the body"])
+		post(t.Context(), router)
+		assert.Equal(t, http.StatusInternalServerError, post(t.Context(), router).Code, order)
+	}
+}
+
+func TestARequestWithoutARouteIsReplayedAsSuch(t *testing.T) {
+	router := gin.New()
+	router.Use(middleware(newLocks(t), "idempotent"))
+	assert.Equal(t, http.StatusNotFound, post(t.Context(), router).Code)
+	assert.Equal(t, http.StatusNotFound, post(t.Context(), router).Code)
+}
+
+func TestAFormThatAKeyHasParsedStillIdentifiesTheRequest(t *testing.T) {
+	locks := newLocks(t)
+	caller := ginguard.Key(func(c *gin.Context) ([]string, error) { return []string{c.PostForm("user")}, nil })
+	router := route(locks, "", ginguard.Idempotent(locks, caller, time.Hour), func(c *gin.Context) {
+		c.String(http.StatusOK, c.Request.PostFormValue("cents"))
+	})
+	pay := func(form string) *httptest.ResponseRecorder {
+		w, r := httptest.NewRecorder(), order42(t.Context(), "")
+		r.Body = io.NopCloser(strings.NewReader(form))
+		r.Header.Set("Content-Type", gin.MIMEPOSTForm)
+		router.ServeHTTP(w, r)
+		return w
+	}
+	assert.Equal(t, "100", pay("user=ann&cents=100").Body.String())
+	assert.Equal(t, http.StatusUnprocessableEntity, pay("user=ann&cents=999").Code)
 }

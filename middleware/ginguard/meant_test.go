@@ -70,6 +70,12 @@ func (c *comparison) allowMeantDifference(t *testing.T) {
 			c.want.Logged = c.got.Logged
 		}
 
+	case c.standsInsideGzip() && c.way == "500 after a row":
+		// gzip would take the late status for the real one, and leave its stream unfinished.
+		assert.Equal(t, http.StatusOK, c.got.Status)
+		assert.Contains(t, []string{`gzip of "row"`, `"row"`}, c.got.Body)
+		c.want = c.got
+
 	case c.standsInsideGzip() && (c.way == "SSEvent" || c.way == "two answers" || c.way == "Bind and an answer"):
 		// gzip's writer reports the last status that it was given, even -1. From us it gets only the one that is sent.
 		if c.got.Logged.Status == c.want.Status {

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gin-gonic/gin"
 	"github.com/stretchr/testify/assert"
@@ -27,6 +28,7 @@ var stacks = []string{
 	"track gzip recovery errors-always",
 	"track gzip-large recovery errors",
 	"recovery track",
+	"counter recovery track counter errors",
 	"recovery track errors-always",
 	"recovery errors track gzip",
 	"recovery gzip error-logger track",
@@ -118,11 +120,20 @@ func (s *service) send(t *testing.T, row request, key string) answer {
 		response.Header.Del("Date")
 		got = answer{Status: response.StatusCode, Header: response.Header, Trailer: response.Trailer, Body: readable(body), Broken: err != nil}
 	}
-	got.Logged = <-s.logged
+	got.Logged = s.nextLogLine(t, row)
 	if forwarded := row.method == http.MethodPost && strings.HasPrefix(row.path, "/forward"); forwarded {
-		got.Logged = <-s.logged // The request has passed the logger twice.
+		got.Logged = s.nextLogLine(t, row) // The request has passed the logger twice.
 	}
 	return got
+}
+
+func (s *service) nextLogLine(t *testing.T, row request) (line logLine) {
+	select {
+	case line = <-s.logged:
+	case <-time.After(time.Minute):
+		require.FailNow(t, "the request was not logged", "%v", row)
+	}
+	return line
 }
 
 // readable decodes a body that is valid gzip, and shortens a long one.
@@ -164,7 +175,7 @@ func TestARequestThatMeetsNoFaultGetsTheSameAnswerAsWithoutHoldfast(t *testing.T
 func TestARepeatGetsTheFirstAnswerOrAFailure(t *testing.T) {
 	// These handlers leave their answer to a middleware outside, or do not finish it.
 	unknown := []string{
-		"Error", "a public Error", "Error after Status", "Error after a header", "Error and Abort",
+		"Error", "a public Error", "Error after Status", "Error after a header", "Error and Abort", "Error after a row", "500 after a row",
 		"JSON that fails", "HTML that fails", "a reader that fails", "a body that is short", "a broken pipe", "ErrAbortHandler",
 		"a panic", "a panic after Status", "a panic after a header", "a panic after the body",
 	}

@@ -127,6 +127,12 @@ var ways = map[string]gin.HandlerFunc{
 		io.WriteString(conn, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 3\r\n\r\nraw")
 	},
 
+	"Hijack after the body": func(c *gin.Context) {
+		c.String(200, numberedRows(1000)) // gzip does not hold back this much.
+		_, _, err := c.Writer.Hijack()
+		c.Set("refused", err != nil)
+	},
+
 	"GetRawData": func(c *gin.Context) { body, _ := c.GetRawData(); c.Data(200, gin.MIMEJSON, body) },
 	"Set":        func(c *gin.Context) { c.Set("user", "ann"); c.Status(204) },
 	"a changed request": func(c *gin.Context) {
@@ -142,6 +148,8 @@ var ways = map[string]gin.HandlerFunc{
 	"Error after a header":    func(c *gin.Context) { c.Header("Retry-After", "1"); c.Error(errDeclined) },
 	"Error and its answer":    func(c *gin.Context) { c.Error(errDeclined); c.JSON(422, paid) },
 	"Error after the answer":  func(c *gin.Context) { c.JSON(200, paid); c.Error(errDeclined) },
+	"Error after a row":       func(c *gin.Context) { c.Writer.WriteString("row"); c.Error(errDeclined) },
+	"500 after a row":         func(c *gin.Context) { c.String(200, "row"); c.AbortWithStatus(500) },
 	"Error and Abort":         func(c *gin.Context) { c.Error(errDeclined); c.Abort() },
 	"Abort":                   func(c *gin.Context) { c.Abort() },
 	"AbortWithStatus":         func(c *gin.Context) { c.AbortWithStatus(401) },

@@ -1,6 +1,9 @@
 package httpguard
 
-import "context"
+import (
+	"context"
+	"net/http"
+)
 
 // This file reads the notes of a framework's adapter, such as ginguard. Without an adapter there are none.
 
@@ -12,7 +15,12 @@ func (w *writer) causeAtStatus() error {
 	return context.Cause(w.ctx)
 }
 
-// failed reports whether the handler has reported an error that its response does not show.
+// onlyPlanned reports whether the handler has chosen a success while its context was alive, and has sent nothing since.
+func (w *writer) onlyPlanned() bool {
+	return w.notes != nil && w.notes.Unsent && w.notes.CauseAtStatus == nil && w.status < http.StatusBadRequest
+}
+
+// failed reports whether the handler has reported a failure that its response does not show.
 func (w *writer) failed() bool { return w.notes != nil && w.notes.Failed }
 
 // bypassed reports whether the response has begun without w, which therefore can neither judge nor replace it.

@@ -63,7 +63,8 @@
 //
 // Every other response is kept, unless the lease of New was lost. So a handler that finishes its work in spite
 // of a shutdown calls WriteHeader afterwards, and a stream that is meant to end at its deadline calls it first.
-// A handler that gives up in a way that these cases do not cover has to panic with [http.ErrAbortHandler].
+// A handler that gives up in a way that these cases do not cover has to panic with [http.ErrAbortHandler]. After
+// any panic of a handler that the Guard has cancelled, what it has written is discarded or breaks off.
 //
 // Track differs in three ways. It leaves a response alone whose context was not ended by the Guard, but by a
 // deadline or the client. It buffers nothing before the cancellation, so a response that began earlier can

@@ -38,7 +38,11 @@ func (x *exchange) run(ctx context.Context) error {
 	defer handBack(x.request, inner)
 	returned := false
 	defer func() {
-		if !returned { // Whoever recovers from the panic finds what the handler has written.
+		switch {
+		case returned:
+		case cancelledByGuard(ctx):
+			x.out.discard(x.before)
+		default: // Whoever recovers from the panic finds what the handler has written.
 			x.out.end()
 		}
 	}()

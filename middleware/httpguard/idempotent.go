@@ -149,7 +149,7 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 		if !returned { // The handler has panicked or called runtime.Goexit.
 			done()
 			c.finish(c.record(stateUnknown))
-			out.discard()
+			out.out.discard(out.before)
 		}
 	}()
 	if aborted := m.run(out, inner); aborted {

@@ -139,13 +139,3 @@ func (c *capture) send() {
 		_ = c.out.FlushError() // The client may be gone.
 	}
 }
-
-// discard leaves a clean response to whoever recovers from a panic, or keeps one that has begun
-// from looking complete.
-func (c *capture) discard() {
-	if c.out.sent {
-		c.out.abort()
-		return
-	}
-	replace(c.Header(), c.before)
-}

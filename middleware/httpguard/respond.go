@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/httpadapter"
 	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
@@ -148,7 +149,7 @@ func mistake(err error) problem {
 }
 
 // begunKey leads to a bool, or under [Track] to a *trackedWork.
-type begunKey struct{ scope.Key }
+type begunKey = httpadapter.BegunKey
 
 // begun reports whether r is the request of a handler that runs under its lock, or a tracked request that
 // has begun work under one.

@@ -54,7 +54,14 @@ func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer handBack(r, inner)
 	defer name.adoptPattern(inner)
 	before := maps.Clone(w.Header())
+	returned := false
+	defer func() {
+		if !returned && cancelledByGuard(ctx) {
+			out.discard(before)
+		}
+	}()
 	m.next.ServeHTTP(out.expose(), inner)
+	returned = true
 	if err := out.unfinishedBehindRouter(); err != nil {
 		m.retract(out, r, r.Body, before, err)
 		return

@@ -56,7 +56,7 @@ func (w *writer) doubtful() bool {
 	case cancelledByGuard(w.ctx):
 		return successWithBody(w.status) && !w.confirmed
 	}
-	return w.provisional && ended(w.ctx)
+	return (w.provisional || w.onlyPlanned()) && ended(w.ctx)
 }
 
 // unfinishedBehindRouter is unfinished for [Track], which sees a response only after it has passed through a

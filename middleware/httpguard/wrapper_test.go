@@ -6,10 +6,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
@@ -94,4 +96,17 @@ func TestAHeaderThatIsSetTooLateDoesNotReachTheClientThroughALazyWriter(t *testi
 			assert.Equal(t, "yes", w.Header().Get("Late"), "it may be a trailer")
 		})
 	}
+}
+
+func TestAPanicAfterALostLeaseLeavesTheAnswerToTheRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLocks(t, guard.MaxHold(time.Second))
+		w, panicked := serve(routed(byID(l), func(w http.ResponseWriter, r *http.Request) {
+			scripted("declare 201 write outlive")(w, r)
+			panic("a bug")
+		}), get(t.Context(), "/orders/42"))
+		assert.Equal(t, "a bug", panicked)
+		assert.Empty(t, w.Header())
+		assert.Empty(t, w.Body.String())
+	})
 }

@@ -193,6 +193,16 @@ func (w *writer) abort() {
 	}
 }
 
+// discard leaves a clean response to whoever recovers from a panic, or keeps one that has begun
+// from looking complete. before is the header as the handler found it.
+func (w *writer) discard(before http.Header) {
+	if w.sent || w.bypassed() {
+		w.abort()
+		return
+	}
+	replace(w.Header(), before)
+}
+
 // FlushError is where a ResponseController flushes. It answers as the original does, with
 // http.ErrNotSupported if that cannot flush. A body with a Content-Length is complete without
 // the server's end mark, so its last byte stays here.

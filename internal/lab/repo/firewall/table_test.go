@@ -39,7 +39,7 @@ var table = []row{
 	{"internal/runs", "fence", "a stored format that guard writes and the tools read"},
 	{"internal/jitter", "", "it only draws random durations"},
 	{"internal/scope", "", "it only defines context keys"},
-	{"internal/httpadapter", "", "it knows no framework and no lock"},
+	{"internal/httpadapter", "internal/scope", "it knows no framework and no lock"},
 	{"internal/untraced", "", "it only marks contexts, so that no store builds OpenTelemetry"},
 	{"internal/advice", "", "it words errors for Go programs and for the command"},
 	{"guard/internal/mirror", "fence", "it only defines an operation of redlock's nodes"},
