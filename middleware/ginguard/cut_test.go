@@ -57,6 +57,7 @@ func TestACutResponseNeverLooksWhole(t *testing.T) {
 	for _, order := range []string{
 		manualOrder + " lock", manualOrder + " idempotent lock", manualOrder + " idempotent", manualOrder,
 		"recovery gzip lock", "recovery gzip idempotent lock", "recovery track gzip lock", "recovery gzip track", "gzip lock recovery",
+		"track recovery hiding lock", "recovery track hiding lock",
 	} {
 		faults := map[string]fault{"shutdown": shutDown}
 		if strings.Contains(order, "lock") {

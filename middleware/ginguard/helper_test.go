@@ -86,6 +86,8 @@ func middleware(locks *guard.Guard, name string) gin.HandlerFunc {
 		return gzip.Gzip(gzip.BestSpeed, gzip.WithMinLength(1024))
 	case "counter":
 		return func(c *gin.Context) { c.Writer = &counter{ResponseWriter: c.Writer} }
+	case "hiding":
+		return func(c *gin.Context) { c.Writer = hiding{c.Writer} }
 	case "recovery":
 		return gin.Recovery()
 	case "errors":
@@ -102,6 +104,12 @@ func middleware(locks *guard.Guard, name string) gin.HandlerFunc {
 type counter struct{ gin.ResponseWriter }
 
 func (w *counter) Size() int { return max(w.ResponseWriter.Size(), 0) }
+
+// hiding is a wrapper that hides the connection, because its field is not exported.
+type (
+	hiding = struct{ hidden }
+	hidden = gin.ResponseWriter
+)
 
 // route returns a router with one route, which has the middlewares of order and then the handlers.
 func route(locks *guard.Guard, order string, handlers ...gin.HandlerFunc) *gin.Engine {
