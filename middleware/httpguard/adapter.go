@@ -17,7 +17,11 @@ func (w *writer) causeAtStatus() error {
 
 // onlyPlanned reports whether the handler has chosen a success while its context was alive, and has sent nothing since.
 func (w *writer) onlyPlanned() bool {
-	return w.notes != nil && w.notes.Unsent && w.notes.CauseAtStatus == nil && w.status < http.StatusBadRequest
+	if w.notes == nil || !w.notes.Unsent {
+		return false
+	}
+	chosenWhileAlive := w.notes.CauseAtStatus == nil
+	return chosenWhileAlive && w.status < http.StatusBadRequest
 }
 
 // failed reports whether the handler has reported a failure that its response does not show.
