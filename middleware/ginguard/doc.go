@@ -21,6 +21,7 @@
 // Limit a request's time with a middleware that calls [context.WithTimeout]. One that runs the handlers on another
 // goroutine and buffers their response, as gin-contrib/timeout does, can hide that they were cut short. If you
 // use it, put it after Track and before New, whose lock is held only until the handlers after it have returned.
+// When gin-contrib/timeout fires, it also has a data race with these middlewares, which change the gin.Context.
 //
 // # Differences
 //
@@ -37,9 +38,9 @@
 //     The compressed size of a stream can differ too, and such a late status does not spoil the compressed body.
 //
 // A deadline that passes and a client that leaves count as faults. A handler under New or Idempotent may then return
-// without writing, with or without c.Error or an earlier successful c.Status. The answer is httpguard's 500 or 499,
-// so put a middleware that answers 504 after New. Whenever httpguard has answered in a handler's place, whatever
-// the middlewares outside write is dropped.
+// without writing, with or without c.Error or an earlier successful c.Status. The answer is httpguard's 500 or 499.
+// If you have a middleware that answers 504 for such a handler, put it after New. Whenever httpguard has answered in
+// a handler's place, whatever the middlewares outside write is dropped.
 //
 // # Responses that break off
 //

@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-go/holdfast/internal/httpadapter"
 )
 
-// exchange is the passage of one request through one middleware. The response flows from the handlers through
-// the writers slot and handler into httpguard, and from there through client into gin's writer.
+// exchange is the passage of one request through one middleware. The handlers' response passes through the
+// slot and the handlerWriter into httpguard, and from there through the clientWriter into gin's writer.
 type exchange struct {
 	gin      *gin.Context
 	outer    *exchange       // It is that of the next middleware of this package further out, or nil.

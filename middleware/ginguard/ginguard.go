@@ -24,10 +24,10 @@ func New(locks *guard.Guard, key httpguard.Key, opts ...httpguard.Option) gin.Ha
 // Idempotency-Key, and replays their response for keep. The options, status codes and panics are those of
 // [httpguard.Idempotent].
 //
-// It stores only what the handlers after it have written. A handler may leave its answer to a middleware
-// outside, by calling c.Error without a body or a status of 400 and above. The first request then gets that
-// middleware's answer, and repeats get 500 with the code "lost". To replay the answer itself, put that
-// middleware after Idempotent too.
+// It stores only what the handlers after it have written. If a handler calls c.Error and writes nothing, the first
+// request gets the answer of the middleware outside that handles errors. Repeats get 500 with the code "lost", or
+// the handler's own status if it has set one of 400 or above. To replay the whole answer, put that middleware
+// after Idempotent too.
 //
 // Repeats also get the 500 if a handler calls [gin.Engine.HandleContext], or fails after a successful response has
 // begun. It has failed if it then sets a status of 400 or above, or calls c.Error. The exception is an error

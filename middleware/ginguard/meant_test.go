@@ -30,7 +30,7 @@ func (c *comparison) standsInsideGzip() bool {
 	return compressed && (onTheRoute || c.uses("track") && strings.Contains(inside, "track"))
 }
 
-// allowMeantDifference has the whole list of differences, which the package comment repeats.
+// allowMeantDifference has every difference that these requests may show. The package comment lists them for users.
 func (c *comparison) allowMeantDifference(t *testing.T) {
 	idempotent := c.uses("idempotent")
 	switch {
