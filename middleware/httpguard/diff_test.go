@@ -49,7 +49,7 @@ func TestAResponseIsAsWithoutTheLock(t *testing.T) {
 		fmt.Fprintf(w, "%d bytes", len(b))
 		w.Header().Set("X-Sum", "1")
 	}))
-	defer behind.Close()
+	t.Cleanup(behind.Close) // The subtests run after this function has returned.
 	to, err := url.Parse(behind.URL)
 	require.NoError(t, err)
 	for name, h := range map[string]http.Handler{
@@ -85,8 +85,10 @@ func TestAResponseIsAsWithoutTheLock(t *testing.T) {
 				if more == "" {
 					request = strings.Replace(request, "\r\n\r\n\r\n", "\r\n\r\n", 1)
 				}
-				assert.Equal(t, wireOf(t, h, request), wireOf(t, locked, request), request)
-				assert.Equal(t, wireOf(t, h, request), wireOf(t, tracked, request), request)
+				want := wireOf(t, h, request)
+				require.NotContains(t, want, "Bad Gateway", "the proxy has to reach its server")
+				assert.Equal(t, want, wireOf(t, locked, request), request)
+				assert.Equal(t, want, wireOf(t, tracked, request), request)
 			}
 		})
 	}
