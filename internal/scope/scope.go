@@ -27,6 +27,12 @@ func Progressed(ctx context.Context) bool {
 	return progressed
 }
 
+// LockedKey is the key under which package guard answers [Locked].
+type LockedKey struct{ Key }
+
+// Locked reports whether ctx is that of work under a lock of any kind, even if its lease is over.
+func Locked(ctx context.Context) bool { return ctx.Value(LockedKey{}) != nil }
+
 // GaveUpKey is the key under which package guard offers the flag that [NoteGaveUp] sets.
 type GaveUpKey struct{ Key }
 

@@ -47,7 +47,7 @@ func (c call) run(ctx context.Context, req any, work func(context.Context) error
 	if err != nil && !ran {
 		return c.refuse(ctx, err)
 	}
-	return c.answer(err, own, inside, mine)
+	return withoutLockText(c.answer(err, own, inside, mine))
 }
 
 // methodName names a call in the error of a shutdown.

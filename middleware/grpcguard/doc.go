@@ -42,7 +42,7 @@
 //
 // The pushback of ABORTED is -1 unless the deadline leaves room for the delay and then as much
 // again, up to 1 s. The client thus gets ABORTED instead of sleeping into DEADLINE_EXCEEDED.
-// RetryInfo still has the delay. [Status] maps errors for code outside the interceptors.
+// RetryInfo still has the delay. [StatusContext] maps errors for code outside the interceptors.
 //
 // A status that the handler chose stays as it is, even if its lease or that of a lock inside it was
 // lost: then pushback -1 is added. An error of the handler that has no status, or the status CANCELLED, is not its choice: it
@@ -55,8 +55,11 @@
 // else passes: guard.ErrHeld of a lock that the handler takes by itself is not for the client, the
 // handler has run.
 //
+// gRPC sends the whole text of an error that wraps a status. If such an error also holds the error of a lock, the
+// client gets only the message of that status.
+//
 // To answer otherwise put an interceptor around this one. Its error matches, by
-// errors.Is and errors.As, what the lock said.
+// errors.Is and errors.As, what the lock said. Its text names the lock, so log it and do not wrap it.
 //
 // # Order of interceptors
 //
@@ -77,7 +80,8 @@
 // cannot speak first. [Metadata] needs no message.
 //
 // When the lease is lost SendMsg and RecvMsg return, even if they wait for a client that neither
-// reads nor writes. Their error matches guard.ErrLost and is the INTERNAL above. What SendMsg has
+// reads nor writes. Their error matches guard.ErrLost and is the INTERNAL above. Its text names no lock, so the
+// handler may wrap it or put it into a status; context.Cause has the details. What SendMsg has
 // accepted before may still go out, and so may the message that it was waiting to send, if the
 // client reads before the handler has returned. Leave the message of such a call alone: the
 // stream may still read it, or write to it. The same happens when guard.Guard.Shutdown runs out of time,

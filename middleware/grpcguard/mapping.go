@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // Status maps an error of guard.Do or guard.Value to an RPC status, for handlers that take a lock
@@ -16,7 +17,8 @@ import (
 //
 // ran says whether the function under the lock was called. If it was, every error of a lock or a
 // fence becomes INTERNAL, even the guard.ErrHeld of an inner lock, because a retry could repeat
-// work. A bad lock name is INTERNAL too, so validate the request first.
+// work. A bad lock name is INTERNAL too, so validate the request first. In a handler that may
+// take several locks, use [StatusContext].
 //
 // ok is false if err is nil, or is the function's own error and has nothing to do with locks.
 func Status(err error, ran bool) (st *status.Status, ok bool) {
@@ -42,5 +44,17 @@ func Status(err error, ran bool) (st *status.Status, ok bool) {
 	case v == other, v == badKey:
 		return nil, false
 	}
-	return status.Convert(v.fail(err, v.retryIn(err))), true
+	return v.statusFor(err, v.retryIn(err)), true
+}
+
+// StatusContext is [Status] for a lock that was requested with ctx. It also never says that the call did not run if
+// ctx is under another lock, or belongs to a tracked request in which work has begun under one. The status is
+// INTERNAL then. Requests are tracked by [TrackUnary], [TrackStream] and httpguard.Track.
+func StatusContext(ctx context.Context, err error, ran bool) (st *status.Status, ok bool) {
+	st, ok = Status(err, ran)
+	begun := scope.Locked(ctx) || scope.Progressed(ctx)
+	if begun && saysNotRun(st) {
+		return Status(err, true)
+	}
+	return st, ok
 }

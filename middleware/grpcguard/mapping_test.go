@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/middleware/grpcguard"
 )
 
@@ -50,4 +52,40 @@ func TestStatusInvitesARetryOnlyIfTheWorkDidNotRun(t *testing.T) {
 	}
 	_, ok := grpcguard.Status(nil, false)
 	assert.False(t, ok)
+}
+
+func TestStatusContextInvitesNoRetryOnceWorkHasBegun(t *testing.T) {
+	locks, err := guard.New(memstore.New())
+	require.NoError(t, err)
+	saysNotRun := func(ctx context.Context) (says bool) {
+		for _, refusal := range []error{guard.ErrHeld, guard.ErrUnavailable, guard.ErrClosed} {
+			st, ok := grpcguard.StatusContext(ctx, refusal, false)
+			require.True(t, ok)
+			says = says || st.Code() != codes.Internal
+		}
+		return says
+	}
+	assert.True(t, saysNotRun(t.Context()), "outside any lock")
+	assert.True(t, saysNotRun(fence.NewContext(t.Context(), fence.Grant{Name: "stock", Token: 7}, nil)), "with a client's token")
+
+	for kind, name := range map[string]guard.Name{"exclusive": locks.Name("a"), "shared": locks.With(guard.Shared()).Name("b")} {
+		request, done, err := locks.Track(t.Context())
+		require.NoError(t, err)
+		assert.True(t, saysNotRun(request), "before the first lock")
+		require.NoError(t, guard.Do(request, name, func(ctx context.Context) error {
+			assert.False(t, saysNotRun(ctx), "inside a lock that is %s", kind)
+			assert.True(t, saysNotRun(guard.Detach(ctx)), "in a background task")
+			st, _ := grpcguard.StatusContext(ctx, context.DeadlineExceeded, false)
+			assert.Equal(t, codes.DeadlineExceeded, st.Code())
+			_, ok := grpcguard.StatusContext(ctx, nil, true)
+			assert.False(t, ok)
+			return nil
+		}))
+		assert.False(t, saysNotRun(request), "after a lock that is %s", kind)
+		done()
+	}
+	require.NoError(t, guard.All(t.Context(), []guard.Name{locks.Name("a"), locks.Name("b")}, func(ctx context.Context) error {
+		assert.False(t, saysNotRun(ctx), "inside several locks")
+		return nil
+	}))
 }

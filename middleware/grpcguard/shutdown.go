@@ -73,7 +73,7 @@ func serveUntil(closing <-chan struct{}, srv any, ss grpc.ServerStream, handler 
 	})
 	own := newStream(ctx, ss, nil).serve(srv, handler)
 	if !errors.Is(context.Cause(ctx), errDismissed) || errors.Is(own, guard.ErrLost) {
-		return own
+		return withoutLockText(own)
 	}
 	if !errors.Is(own, errDismissed) {
 		own = errors.Join(errDismissed, own)

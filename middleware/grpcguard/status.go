@@ -64,6 +64,10 @@ func (f *failure) GRPCStatus() *status.Status { return f.status }
 
 // fail says v to the client; retryIn above 0 adds a RetryInfo.
 func (v verdict) fail(err error, retryIn time.Duration) error {
+	return &failure{v.statusFor(err, retryIn), err}
+}
+
+func (v verdict) statusFor(err error, retryIn time.Duration) *status.Status {
 	details := []protoadapt.MessageV1{&errdetails.ErrorInfo{Reason: v.reason, Domain: domain}}
 	if retryIn > 0 {
 		details = append(details, &errdetails.RetryInfo{RetryDelay: durationpb.New(retryIn)})
@@ -76,7 +80,7 @@ func (v verdict) fail(err error, retryIn time.Duration) error {
 	if full, err := st.WithDetails(details...); err == nil {
 		st = full
 	}
-	return &failure{st, err}
+	return st
 }
 
 // saysNotRun reports whether st is the answer to a call that did not run, for want of a lock.

@@ -107,9 +107,9 @@ func (s *stream) lost() error {
 	}
 	switch cause := context.Cause(s.ctx); {
 	case errors.Is(cause, guard.ErrLost):
-		return lossOf(cause).fail(cause, 0)
+		return lossOf(cause).endStream(cause)
 	case errors.Is(cause, errDismissed):
-		return dismissed.fail(cause, 0)
+		return dismissed.endStream(cause)
 	}
 	return nil
 }

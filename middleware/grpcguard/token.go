@@ -9,7 +9,8 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 )
 
-const tokenKey = "fencing-token" // httpguard's header, which a gateway passes on
+// tokenKey is the name of httpguard's header. grpc-gateway passes that header on only if its matcher is told to.
+const tokenKey = "fencing-token"
 
 // Present returns a copy of ctx for a call to another service, whose metadata has the
 // grant of the lock that ctx is under, so that the service can fence its own storage:

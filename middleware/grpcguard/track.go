@@ -35,7 +35,7 @@ func TrackUnary(locks *guard.Guard) grpc.UnaryServerInterceptor {
 			resp, err = handler(ctx, req)
 			return err
 		})
-		return resp, err
+		return resp, withoutLockText(err)
 	}
 }
 
@@ -51,9 +51,10 @@ func TrackStream(locks *guard.Guard) grpc.StreamServerInterceptor {
 		if info != nil {
 			ctx = scope.WithRequest(ctx, methodName(info.FullMethod))
 		}
-		return call{trailer: ss.SetTrailer}.track(ctx, locks, func(ctx context.Context) error {
+		err := call{trailer: ss.SetTrailer}.track(ctx, locks, func(ctx context.Context) error {
 			return newStream(ctx, ss, nil).serve(srv, handler)
 		})
+		return withoutLockText(err)
 	}
 }
 
