@@ -82,9 +82,13 @@ func routes(locks *guard.Guard, key Key, opts []Option) func(http.Handler) *rout
 	for _, o := range opts {
 		o(&base)
 	}
+	var misplaced sync.Once // Fiber's adaptor makes a route for each request.
 	return func(next http.Handler) *route {
 		if next == nil {
 			panic("httpguard: the handler is nil")
+		}
+		if isPlaceholderOfFiber(next) {
+			misplaced.Do(base.logFibersAdaptor)
 		}
 		m := base
 		m.next, m.mistake = next, new(sync.Once)

@@ -1,0 +1,108 @@
+// Package fiberlock puts locks on routes of Fiber 2.
+package fiberlock
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/url"
+
+	"github.com/gofiber/fiber/v2"
+
+	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/middleware/httpguard"
+)
+
+// New is httpguard.New for Fiber. It calls c.Next under the lock, and the handlers after it find the lock's context in
+// c.UserContext. The lock ends when they return, so it covers neither a body stream nor a WebSocket.
+func New(locks *guard.Guard, key httpguard.Key, opts ...httpguard.Option) fiber.Handler {
+	locked := httpguard.New(locks, key, opts...)(http.HandlerFunc(runNext))
+	return func(c *fiber.Ctx) error {
+		defer c.SetUserContext(c.UserContext()) // The middlewares outside get their own context back.
+		var before fiber.Response
+		c.Response().CopyTo(&before)
+
+		call := &call{c: c, header: http.Header{}, status: http.StatusOK}
+		locked.ServeHTTP(call, call.request())
+		if call.header.Get(handlersOwn) != "" {
+			return call.err
+		}
+		if call.err != nil {
+			slog.ErrorContext(c.UserContext(), "fiberlock: the lock has answered in place of an error", "error", call.err)
+		}
+		before.CopyTo(c.Response())
+		for name, values := range call.header {
+			for _, value := range values {
+				c.Set(name, value)
+			}
+		}
+		return c.Status(call.status).Send(call.Bytes())
+	}
+}
+
+// Key makes a key from the fiber.Ctx, for example from the user that authentication has left in c.Locals.
+func Key(key func(*fiber.Ctx) ([]string, error)) httpguard.Key {
+	return func(r *http.Request) ([]string, error) { return key(callOf(r).c) }
+}
+
+// handlersOwn is a header that never reaches the client. httpguard drops it when it replaces the handler's response.
+const handlersOwn = "Handlers-Own"
+
+// runNext reports to httpguard how the handler has ended. The response itself stays with Fiber.
+func runNext(w http.ResponseWriter, r *http.Request) {
+	call := callOf(r)
+	call.c.SetUserContext(r.Context())
+	call.err = call.c.Next()
+
+	// Without a status, httpguard answers 500 if the handler was interrupted.
+	switch chosen, hasStatus := errors.AsType[*fiber.Error](call.err); {
+	case hasStatus:
+		w.WriteHeader(chosen.Code)
+	case errors.Is(call.err, fence.ErrStale):
+		httpguard.Error(w, r, call.err)
+		return
+	case errors.Is(call.err, guard.ErrHeld): // Fiber would send its text, which names the holder.
+		httpguard.Error(w, r, errors.New("the handler was refused another lock"))
+		return
+	case call.err == nil && hasAnswered(call.c.Response()):
+		w.WriteHeader(call.c.Response().StatusCode())
+	}
+	w.Header().Set(handlersOwn, "true")
+}
+
+func hasAnswered(response *fiber.Response) bool {
+	return response.StatusCode() != fiber.StatusOK || response.IsBodyStream() || len(response.Body()) > 0
+}
+
+// call is one request. As an http.ResponseWriter it records what httpguard answers.
+type call struct {
+	bytes.Buffer
+	header http.Header
+	status int
+
+	c   *fiber.Ctx
+	err error // The handler has returned it.
+}
+
+func (call *call) Header() http.Header    { return call.header }
+func (call *call) WriteHeader(status int) { call.status = status }
+
+type callKey struct{}
+
+func callOf(r *http.Request) *call { return r.Context().Value(callKey{}).(*call) }
+
+// request has what keys read. The body stays with Fiber.
+func (call *call) request() *http.Request {
+	c := call.c
+	r := &http.Request{
+		Method: c.Method(), Host: c.Hostname(), Pattern: c.Route().Path, Header: c.GetReqHeaders(), Body: http.NoBody,
+		URL: &url.URL{Path: c.Path(), RawQuery: c.Context().QueryArgs().String()},
+	}
+	for name, value := range c.AllParams() {
+		r.SetPathValue(name, value)
+	}
+	return r.WithContext(context.WithValue(c.UserContext(), callKey{}, call))
+}
