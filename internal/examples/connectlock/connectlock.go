@@ -6,6 +6,9 @@ import (
 	"errors"
 
 	"connectrpc.com/connect"
+	statuspb "google.golang.org/genproto/googleapis/rpc/status"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/middleware/grpcguard"
@@ -14,23 +17,37 @@ import (
 // Value is guard.Value for a handler. Errors of locks and fences get an RPC code, details and a
 // message that names neither the lock nor its holder. Other errors of fn are returned unchanged.
 //
-// Validate the key first, and limit the wait with name.Wait, since it has no default. Do not return another
-// service's "aborted" from fn unchanged, or your client concludes that your handler did not run.
+// Call it once, around all of the handler's work, because a refusal tells the client that the call did not run. Take
+// further locks inside fn with guard.Do. Validate the key first, and limit the wait with name.Wait, which has no default.
 func Value[T any](ctx context.Context, name guard.Name, fn func(context.Context) (*T, error)) (*T, error) {
 	ran := false
 	response, err := guard.Value(ctx, name, func(ctx context.Context) (*T, error) {
 		ran = true
 		return fn(ctx)
 	})
-	status, ok := grpcguard.Status(err, ran)
+	st, ok := grpcguard.StatusContext(ctx, withStatus(err), ran)
 	if !ok {
 		return response, err
 	}
-	failure := connect.NewError(connect.Code(status.Code()), errors.New(status.Message()))
-	for _, message := range status.Proto().GetDetails() {
+	failure := connect.NewError(connect.Code(st.Code()), errors.New(st.Message()))
+	for _, message := range st.Proto().GetDetails() {
 		if detail, err := connect.NewErrorDetail(message); err == nil {
 			failure.AddDetail(detail)
 		}
 	}
 	return nil, failure
+}
+
+// withStatus shows grpcguard the details of a connect.Error. They may say that another service was refused its lock,
+// and the client must not take that for the answer to its own call.
+func withStatus(err error) error {
+	failure, is := errors.AsType[*connect.Error](err)
+	if !is {
+		return err
+	}
+	st := &statuspb.Status{Code: int32(failure.Code())} //nolint:gosec // The codes end at 16.
+	for _, detail := range failure.Details() {
+		st.Details = append(st.Details, &anypb.Any{TypeUrl: "type.googleapis.com/" + detail.Type(), Value: detail.Bytes()})
+	}
+	return errors.Join(err, status.ErrorProto(st))
 }
