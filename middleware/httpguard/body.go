@@ -22,8 +22,21 @@ func ReadAhead(limit int64) Option {
 	return func(m *route) { m.ahead = limit }
 }
 
-// received is how much of a body net/http takes in over HTTP/2 before anybody reads it.
-const received = 1 << 20
+// defaultWindow is how much of a body net/http takes in over HTTP/2 before anybody reads it.
+const defaultWindow = 1 << 20
+
+// arrivesOnlyIfRead reports whether the client cannot send all of the body while the request waits.
+func arrivesOnlyIfRead(r *http.Request) bool {
+	if r.ProtoMajor == 1 {
+		return true
+	}
+	window := defaultWindow
+	s, _ := r.Context().Value(http.ServerContextKey).(*http.Server)
+	if s != nil && s.HTTP2 != nil && s.HTTP2.MaxReceiveBufferPerStream > 0 {
+		window = min(window, s.HTTP2.MaxReceiveBufferPerStream)
+	}
+	return r.ContentLength > int64(window)
+}
 
 // buffered is a body that has been read to its end.
 type buffered struct {
@@ -61,7 +74,7 @@ func readAhead(r *http.Request, limit int64) (body io.ReadCloser, more bool, err
 	if limit == 0 || r.ContentLength > limit ||
 		r.Header.Get("Expect") != "" || // the client sends it when it is asked to
 		r.ContentLength < 0 && r.ProtoMajor > 1 { // may be one half of a conversation
-		return r.Body, r.ProtoMajor == 1 || r.ContentLength > received, nil
+		return r.Body, arrivesOnlyIfRead(r), nil
 	}
 	// One byte more, since net/http watches the connection only after the end was seen.
 	in := bytes.NewBuffer(make([]byte, 0, max(r.ContentLength, 0)+bytes.MinRead))
@@ -76,7 +89,7 @@ func readAhead(r *http.Request, limit int64) (body io.ReadCloser, more bool, err
 	return struct {
 		io.Reader
 		io.Closer
-	}{io.MultiReader(bytes.NewReader(head), r.Body), r.Body}, r.ProtoMajor == 1 || r.ContentLength > received, nil
+	}{io.MultiReader(bytes.NewReader(head), r.Body), r.Body}, arrivesOnlyIfRead(r), nil
 }
 
 func unreadable(r *http.Request, err error) error {

@@ -107,6 +107,8 @@
 //     TimeoutHandler between lock and handler does the same.
 //   - Inside authentication: unknown callers must not be able to hold a lock.
 //   - On the route, not around the router: path values exist only there.
+//   - Around the real handler, because the lock ends when the wrapped handler returns. Fiber's
+//     adaptor.HTTPMiddleware wraps a placeholder, which is logged once as an error; the manual has a recipe for Fiber.
 //
 // # Request bodies
 //
@@ -115,8 +117,11 @@
 // lock: larger ones, those of unknown length over HTTP/2, and over HTTP/1.1 those
 // of clients that sent "Expect: 100-continue". For them:
 //
-//   - The wait counts for the server's ReadTimeout. Over HTTP/1.1 it ends when half of
-//     that is over, so that the handler can still read the body.
+//   - The wait counts for the server's ReadTimeout. It ends when half of that is over, so that the handler
+//     can still read the body. Over HTTP/2 that applies only to a body that exceeds the window of its stream.
+//   - Over HTTP/2 the bodies that wait can fill the window of their connection, so that a holder on that connection
+//     cannot read its own. Raise ReadAhead, or set an [http.HTTP2Config] in which MaxConcurrentStreams times
+//     MaxReceiveBufferPerStream is less than MaxReceiveBufferPerConnection.
 //   - A client that sends slowly holds the lock for as long.
 //   - Over HTTP/1.1 the server does not notice a client that leaves during the
 //     wait, and the handler runs for nobody.

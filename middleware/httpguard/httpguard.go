@@ -21,7 +21,7 @@ type Option func(*route)
 // 0 means not to wait. A request waits less if the guard's options say so, and never
 // longer than nine tenths of what is left of its context's deadline or until half of
 // the server's WriteTimeout is over, so that the answer can still be sent. The same is true of
-// ReadTimeout if the handler has yet to read the body over HTTP/1.1. It panics if d is negative.
+// ReadTimeout if the body cannot arrive until the handler reads it. It panics if d is negative.
 //
 // Set it to half of the clients' timeout, which a request does not carry. Otherwise an overloaded route starts
 // its handlers just before their clients hang up.
