@@ -92,4 +92,10 @@
 // Interceptors see what comes through the server. A grpc-gateway registered with
 // RegisterXHandlerServer calls the service in process, without interceptors and so without the
 // lock: register it with RegisterXHandlerFromEndpoint, or lock in the method itself.
+//
+// # Clients and gateways
+//
+// A client that ignores the pushback, such as the retry interceptor of go-grpc-middleware, must retry by RetryInfo
+// and not by the code. A grpc-gateway in a binary of its own must import the package
+// google.golang.org/genproto/googleapis/rpc/errdetails, or it answers every status that has details with 500.
 package grpcguard
