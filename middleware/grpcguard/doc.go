@@ -81,7 +81,7 @@
 //
 // When the lease is lost SendMsg and RecvMsg return, even if they wait for a client that neither
 // reads nor writes. Their error matches guard.ErrLost and is the INTERNAL above. Its text names no lock, so the
-// handler may wrap it or put it into a status; context.Cause has the details. What SendMsg has
+// handler may wrap it or put it into a status, unlike the context's Cause, which has the details. What SendMsg has
 // accepted before may still go out, and so may the message that it was waiting to send, if the
 // client reads before the handler has returned. Leave the message of such a call alone: the
 // stream may still read it, or write to it. The same happens when guard.Guard.Shutdown runs out of time,
@@ -95,7 +95,7 @@
 //
 // # Clients and gateways
 //
-// A client that ignores the pushback, such as the retry interceptor of go-grpc-middleware, must retry by RetryInfo
-// and not by the code. A grpc-gateway in a binary of its own must import the package
-// google.golang.org/genproto/googleapis/rpc/errdetails, or it answers every status that has details with 500.
+// A client that ignores the pushback, such as the retry interceptor of go-grpc-middleware, must not go by the
+// code. It may retry a status that has both a RetryInfo and the ErrorInfo above. A grpc-gateway in a binary of its own
+// must import google.golang.org/genproto/googleapis/rpc/errdetails, or it answers every status that has details with 500.
 package grpcguard

@@ -120,8 +120,8 @@
 //   - The wait counts for the server's ReadTimeout. It ends when half of that is over, so that the handler
 //     can still read the body. Over HTTP/2 that applies only to a body that exceeds the window of its stream.
 //   - Over HTTP/2 the bodies that wait can fill the window of their connection, so that a holder on that connection
-//     cannot read its own. Raise ReadAhead, or set an [http.HTTP2Config] in which MaxConcurrentStreams times
-//     MaxReceiveBufferPerStream is less than MaxReceiveBufferPerConnection.
+//     cannot read its own. Set an [http.HTTP2Config] in which MaxConcurrentStreams times
+//     MaxReceiveBufferPerStream is less than MaxReceiveBufferPerConnection, or raise ReadAhead if their length is known.
 //   - A client that sends slowly holds the lock for as long.
 //   - Over HTTP/1.1 the server does not notice a client that leaves during the
 //     wait, and the handler runs for nobody.

@@ -33,8 +33,8 @@ func Int(names ...string) Key {
 //
 // An empty value is refused with 400. A request without the wildcard is refused with 500: the lock is
 // mounted around the router instead of on the route, or the router does not call
-// [http.Request.SetPathValue]. net/http, chi and ginguard do; the examples for echo and gorilla/mux in
-// internal/examples do it for them. PathValue panics without names.
+// [http.Request.SetPathValue]. net/http, chi and ginguard do; the examples for echo, gorilla/mux and Fiber
+// in internal/examples do it for them. PathValue panics without names.
 func PathValue(names ...string) Key {
 	need("PathValue", names...)
 	return pathKey(names, func(_, value string) (string, error) { return value, nil })
@@ -62,12 +62,14 @@ func pathKey(names []string, part func(name, value string) (string, error)) Key 
 	}
 }
 
-// hasWildcard also knows the rest of the path in patterns of chi, "*", and the parameters of gin, ":name".
+// hasWildcard also knows the rest of the path in patterns of chi, "*", and the parameters of gin and Fiber,
+// ":name" and ":name?".
 func hasWildcard(pattern, name string) bool {
 	inBraces := strings.Contains(pattern, "{"+name+"}") || strings.Contains(pattern, "{"+name+"...}")
 	restOfChi := name == "*" && strings.HasSuffix(pattern, "*")
 	parameterOfGin := strings.Contains(pattern+"/", ":"+name+"/")
-	return inBraces || restOfChi || parameterOfGin
+	optionalOfFiber := strings.Contains(pattern, ":"+name+"?")
+	return inBraces || restOfChi || parameterOfGin || optionalOfFiber
 }
 
 // decode replaces each %XX in s by its byte, and again where that makes another %XX. A value

@@ -38,16 +38,16 @@ func Value[T any](ctx context.Context, name guard.Name, fn func(context.Context)
 	return nil, failure
 }
 
-// withStatus shows grpcguard the details of a connect.Error. They may say that another service was refused its lock,
-// and the client must not take that for the answer to its own call.
+// withStatus shows grpcguard the details of each connect.Error in err. They may say that another service was refused its
+// lock, and the client must not take that for the answer to its own call.
 func withStatus(err error) error {
-	failure, is := errors.AsType[*connect.Error](err)
-	if !is {
-		return err
-	}
-	st := &statuspb.Status{Code: int32(failure.Code())} //nolint:gosec // The codes end at 16.
-	for _, detail := range failure.Details() {
-		st.Details = append(st.Details, &anypb.Any{TypeUrl: "type.googleapis.com/" + detail.Type(), Value: detail.Bytes()})
+	st := &statuspb.Status{}
+	var failure *connect.Error
+	for rest := err; errors.As(rest, &failure); rest = failure.Unwrap() {
+		st.Code = int32(failure.Code())
+		for _, detail := range failure.Details() {
+			st.Details = append(st.Details, &anypb.Any{TypeUrl: "type.googleapis.com/" + detail.Type(), Value: detail.Bytes()})
+		}
 	}
 	return errors.Join(err, status.ErrorProto(st))
 }

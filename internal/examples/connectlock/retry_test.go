@@ -69,6 +69,7 @@ func TestOnlyAHandlerThatHasNotBegunInvitesARetry(t *testing.T) {
 		connect.CodeUnavailable: cutOff.Name("stock"),
 	} {
 		reserve := under(stock, succeed)
+		elsewhere := served(t, untracked, reserve)
 		for name, call := range map[string]work{
 			"the only lock":           served(t, untracked, reserve),
 			"the first lock, tracked": served(t, tracked, reserve),
@@ -80,7 +81,11 @@ func TestOnlyAHandlerThatHasNotBegunInvitesARetry(t *testing.T) {
 		for name, call := range map[string]work{
 			"inside Value":           served(t, untracked, under(order, reserve)),
 			"inside a locked route":  served(t, lockedRoute, reserve),
-			"at a service of others": served(t, untracked, under(order, served(t, untracked, reserve))),
+			"at a service of others": served(t, untracked, under(order, elsewhere)),
+			"at a service of others, wrapped": served(t, untracked, under(order, func(ctx context.Context) (*text, error) {
+				_, err := elsewhere(ctx)
+				return nil, connect.NewError(connect.CodeOf(err), err)
+			})),
 			"inside guard.Value": served(t, untracked, func(ctx context.Context) (*text, error) {
 				return guard.Value(ctx, order, reserve)
 			}),

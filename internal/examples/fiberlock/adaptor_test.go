@@ -10,6 +10,7 @@ import (
 
 	"github.com/gofiber/fiber/v2"
 	"github.com/gofiber/fiber/v2/middleware/adaptor"
+	recovery "github.com/gofiber/fiber/v2/middleware/recover"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -43,6 +44,16 @@ func TestTheAdaptorForMiddlewaresIsLoggedOnce(t *testing.T) {
 			assert.Regexp(t, "level=ERROR .*adaptor.HTTPMiddleware.* class=order", logged.String())
 		})
 	}
+}
+
+// Such a response breaks off by a panic, from which fasthttp itself does not recover.
+func TestALargeResponseUnderTheAdaptorIsReplacedByFibersRecoveryIfItsLockIsLost(t *testing.T) {
+	s := newShop(t)
+	locked := httpguard.New(s.orders, httpguard.Query("id"))(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write(make([]byte, 100<<10))
+		assert.NoError(t, s.store.Lose(s.orders.Name("42")))
+	}))
+	assert.Equal(t, http.StatusInternalServerError, post(t, route(recovery.New(), adaptor.HTTPHandler(locked)), "/orders/42?id=42").status)
 }
 
 // HTTPMiddleware has the name of Fiber's function, and is not Fiber's.

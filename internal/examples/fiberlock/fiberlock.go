@@ -64,17 +64,22 @@ func runNext(w http.ResponseWriter, r *http.Request) {
 	case errors.Is(call.err, fence.ErrStale):
 		httpguard.Error(w, r, call.err)
 		return
-	case errors.Is(call.err, guard.ErrHeld): // Fiber would send its text, which names the holder.
+	case errors.Is(call.err, guard.ErrHeld), errors.Is(call.err, guard.ErrNested): // Fiber would send the lock's name.
 		httpguard.Error(w, r, errors.New("the handler was refused another lock"))
 		return
-	case call.err == nil && hasAnswered(call.c.Response()):
+	case call.err == nil && hasAnswered(r.Context(), call.c.Response()):
 		w.WriteHeader(call.c.Response().StatusCode())
 	}
 	w.Header().Set(handlersOwn, "true")
 }
 
-func hasAnswered(response *fiber.Response) bool {
-	return response.StatusCode() != fiber.StatusOK || response.IsBodyStream() || len(response.Body()) > 0
+// hasAnswered does not trust a 200 once ctx has ended. That status is the default, and the body may be half written.
+func hasAnswered(ctx context.Context, response *fiber.Response) bool {
+	if response.StatusCode() != fiber.StatusOK {
+		return true
+	}
+	hasBody := response.IsBodyStream() || len(response.Body()) > 0
+	return hasBody && ctx.Err() == nil
 }
 
 // call is one request. As an http.ResponseWriter it records what httpguard answers.
@@ -101,8 +106,8 @@ func (call *call) request() *http.Request {
 		Method: c.Method(), Host: c.Hostname(), Pattern: c.Route().Path, Header: c.GetReqHeaders(), Body: http.NoBody,
 		URL: &url.URL{Path: c.Path(), RawQuery: c.Context().QueryArgs().String()},
 	}
-	for name, value := range c.AllParams() {
-		r.SetPathValue(name, value)
+	for _, name := range append([]string{"*", "+"}, c.Route().Params...) {
+		r.SetPathValue(name, c.Params(name))
 	}
 	return r.WithContext(context.WithValue(c.UserContext(), callKey{}, call))
 }

@@ -13,7 +13,9 @@ import (
 
 	"github.com/gofiber/fiber/v2"
 	"github.com/gofiber/fiber/v2/middleware/compress"
+	"github.com/gofiber/fiber/v2/middleware/idempotency"
 	recovery "github.com/gofiber/fiber/v2/middleware/recover"
+	"github.com/gofiber/fiber/v2/middleware/timeout"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -165,9 +167,9 @@ func TestALostLockReplacesACompressedResponseAndLogsTheHandlersError(t *testing.
 	assert.Contains(t, logged.String(), errDeclined.Error())
 }
 
-func TestAHandlerThatAShutdownCancelsSucceedsOnlyIfItAnswers(t *testing.T) {
+func TestAHandlerThatAShutdownCancelsSucceedsOnlyWithAStatusOfItsOwn(t *testing.T) {
 	for name, want := range map[string]int{
-		"text": 200, "a stream": 200, "no content": 204, "an error with 402": 402, "nothing": 500, "an error": 500,
+		"JSON": 201, "no content": 204, "an error with 402": 402, "text": 500, "a stream": 500, "nothing": 500, "an error": 500,
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -188,6 +190,31 @@ func TestAHandlerThatAShutdownCancelsSucceedsOnlyIfItAnswers(t *testing.T) {
 	}
 }
 
+func TestHalfABodyAtADeadlineIsNoSuccess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t)
+		got := post(t, route(timeout.NewWithContext((*fiber.Ctx).Next, time.Second), s.lock(), func(c *fiber.Ctx) error {
+			_, _ = c.WriteString("row 1")
+			<-c.UserContext().Done()
+			return nil
+		}), "/orders/42")
+		assert.Equal(t, "lost", got.code())
+		require.NoError(t, s.orders.Close(t.Context()))
+	})
+}
+
+func TestAHandlerThatGoesOnWithoutAnUnreachableLockMayAnswer(t *testing.T) {
+	cutOff := newShop(t)
+	cutOff.store.SetOutage(true)
+	for name, want := range map[string]int{"text": 200, "a stream": 200, "nothing": 500} {
+		got := post(t, route(newShop(t).lock(), func(c *fiber.Ctx) error {
+			assert.ErrorIs(t, guard.Do(c.UserContext(), cutOff.orders.Name("stock").Wait(0), context.Cause), guard.ErrUnavailable)
+			return c.Next()
+		}, answers[name]), "/orders/42")
+		assert.Equal(t, want, got.status, name)
+	}
+}
+
 func TestAHandlerThatReturnsTheErrorOfAnotherLockInvitesNoRetry(t *testing.T) {
 	skip := func(*http.Request) ([]string, error) { return nil, httpguard.ErrSkip }
 	s, cutOff := newShop(t), newShop(t)
@@ -200,6 +227,7 @@ func TestAHandlerThatReturnsTheErrorOfAnotherLockInvitesNoRetry(t *testing.T) {
 	}{
 		"held":                     {s.lock(), s.orders.Name("stock"), "other"},
 		"held, on a skipped route": {fiberlock.New(s.orders, skip), s.orders.Name("stock"), "other"},
+		"its own":                  {s.lock(), s.orders.Name("42"), "other"},
 		"unreachable":              {s.lock(), cutOff.orders.Name("stock"), "lost"},
 	} {
 		got := post(t, route(tc.lock, func(c *fiber.Ctx) error {
@@ -207,7 +235,7 @@ func TestAHandlerThatReturnsTheErrorOfAnotherLockInvitesNoRetry(t *testing.T) {
 		}), "/orders/42")
 		assert.Equal(t, http.StatusInternalServerError, got.status, name)
 		assert.Equal(t, tc.code, got.code(), name)
-		assert.NotRegexp(t, "secret|stock", got.body, name)
+		assert.NotRegexp(t, "secret|stock|order", got.body, name)
 	}
 }
 
@@ -235,6 +263,48 @@ func TestKeysReadWhatTheHandlerReads(t *testing.T) {
 	assert.Equal(t, http.StatusBadRequest, post(t, app, "/orders/1?cart=7", "Tenant", "acme", "Tenant", "other").status)
 }
 
+func TestWildcardsAndOptionalParametersAreKeys(t *testing.T) {
+	for pattern, name := range map[string]string{"/files/*": "*", "/files/+": "+", "/files/:id?": "id"} {
+		app := fiber.New()
+		app.Post(pattern, fiberlock.New(newShop(t).orders, httpguard.PathValue(name)), func(c *fiber.Ctx) error {
+			assert.Positive(t, fence.For(c.UserContext(), "order/a"), pattern)
+			return paid(c)
+		})
+		assert.Equal(t, "paid", post(t, app, "/files/a").body, pattern)
+		if name != "+" { // That one does not match an empty value.
+			assert.Equal(t, http.StatusBadRequest, post(t, app, "/files/").status, pattern)
+		}
+	}
+}
+
+// refusalAsError keeps Fiber's idempotency and cache from storing a refusal. The manual shows it.
+func refusalAsError(c *fiber.Ctx) error {
+	err := c.Next()
+	if err == nil && c.GetRespHeader("Retry-After") != "" {
+		return fiber.NewError(c.Response().StatusCode())
+	}
+	return err
+}
+
+func TestFibersIdempotencyRepeatsARefusedRequestAndReplaysALostLock(t *testing.T) {
+	s, runs := newShop(t), 0
+	app := route(idempotency.New(), refusalAsError, s.lock(httpguard.MaxWait(0)), func(c *fiber.Ctx) error {
+		runs++
+		require.NoError(t, s.store.Lose(s.orders.Name("42")))
+		return paid(c)
+	})
+	pay := func() response { return post(t, app, "/orders/42", "X-Idempotency-Key", strings.Repeat("7", 36)) }
+	require.NoError(t, guard.Do(t.Context(), s.orders.Name("42"), func(context.Context) error {
+		refusal := pay()
+		assert.Equal(t, http.StatusConflict, refusal.status)
+		assert.Contains(t, refusal.header, "Retry-After")
+		return nil
+	}))
+	assert.Equal(t, "lost", pay().code())
+	assert.Equal(t, "lost", pay().code())
+	assert.Equal(t, 1, runs)
+}
+
 func TestARouteCanGoOnWithoutItsLock(t *testing.T) {
 	s := newShop(t)
 	s.store.SetOutage(true)
@@ -252,9 +322,10 @@ func TestAStreamWriterOutlivesTheLock(t *testing.T) {
 		ctx := c.UserContext()
 		c.Context().SetBodyStreamWriter(func(w *bufio.Writer) {
 			<-returned
-			_, _ = fmt.Fprint(w, guard.Holds(ctx, s.orders.Name("42")), " ", ctx.Err())
+			assert.ErrorIs(t, ctx.Err(), context.Canceled)
+			_, _ = fmt.Fprint(w, guard.Do(guard.Detach(ctx), s.orders.Name("42").Wait(0), context.Cause))
 		})
 		return nil
 	})
-	assert.Equal(t, "false context canceled", post(t, app, "/orders/42").body)
+	assert.Equal(t, "<nil>", post(t, app, "/orders/42").body, "the writer can take the lock again")
 }

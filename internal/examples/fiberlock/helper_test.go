@@ -96,7 +96,7 @@ func postToNetHTTP(t *testing.T, handler http.Handler, target string) response {
 func captureLog(t *testing.T) *bytes.Buffer {
 	var logged bytes.Buffer
 	slog.SetDefault(slog.New(slog.NewTextHandler(&logged, nil)))
-	t.Cleanup(func() { slog.SetDefault(slog.New(slog.NewTextHandler(io.Discard, nil))) })
+	t.Cleanup(func() { slog.SetDefault(slog.New(slog.DiscardHandler)) })
 	return &logged
 }
 

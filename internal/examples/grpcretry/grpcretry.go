@@ -15,13 +15,20 @@ func Interceptor() grpc.UnaryClientInterceptor {
 	return retry.UnaryClientInterceptor(
 		retry.WithMax(3),
 		retry.WithBackoff(retry.BackoffLinearWithJitter(time.Second, 0.2)),
-		retry.WithRetriable(func(err error) bool {
-			for _, detail := range status.Convert(err).Details() {
-				if _, didNotRun := detail.(*errdetails.RetryInfo); didNotRun {
-					return true
-				}
-			}
-			return false
-		}),
+		retry.WithRetriable(didNotRun),
 	)
+}
+
+// didNotRun needs both details, because a handler may pass on the RetryInfo of another service.
+func didNotRun(err error) bool {
+	var ofLock, mayRetry bool
+	for _, detail := range status.Convert(err).Details() {
+		switch detail := detail.(type) {
+		case *errdetails.ErrorInfo:
+			ofLock = detail.GetDomain() == "github.com/holdfast-go/holdfast"
+		case *errdetails.RetryInfo:
+			mayRetry = true
+		}
+	}
+	return ofLock && mayRetry
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/grpc-ecosystem/go-grpc-middleware/v2/interceptors/retry"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -81,6 +82,11 @@ func TestOnlyAListOfCodesRepeatsAHandlerThatHasRun(t *testing.T) {
 	byCodes := retry.UnaryClientInterceptor(retry.WithMax(3), retry.WithCodes(codes.Aborted, codes.Unavailable))
 	for name, handler := range map[string]func(*server) error{
 		"a stale token": func(*server) error { return &fence.StaleError{Name: "stock", Presented: 8, Seen: 9} },
+		"the RetryInfo of another service": func(*server) error {
+			quota, err := status.New(codes.Aborted, "try later").WithDetails(&errdetails.ErrorInfo{Domain: "bank"}, &errdetails.RetryInfo{})
+			assert.NoError(t, err)
+			return quota.Err()
+		},
 		"UNAVAILABLE after a lost lock": func(s *server) error {
 			assert.NoError(t, s.store.Lose(s.locks.Name("42")))
 			return status.Error(codes.Unavailable, "the bank is unreachable")
