@@ -62,14 +62,12 @@ func pathKey(names []string, part func(name, value string) (string, error)) Key 
 	}
 }
 
-// hasWildcard also knows the rest of the path in patterns of chi, "*", and the parameters of gin and Fiber,
-// ":name" and ":name?".
+// hasWildcard also knows the rest of the path in patterns of chi, "*", and the parameters of gin, ":name".
 func hasWildcard(pattern, name string) bool {
 	inBraces := strings.Contains(pattern, "{"+name+"}") || strings.Contains(pattern, "{"+name+"...}")
 	restOfChi := name == "*" && strings.HasSuffix(pattern, "*")
 	parameterOfGin := strings.Contains(pattern+"/", ":"+name+"/")
-	optionalOfFiber := strings.Contains(pattern, ":"+name+"?")
-	return inBraces || restOfChi || parameterOfGin || optionalOfFiber
+	return inBraces || restOfChi || parameterOfGin
 }
 
 // decode replaces each %XX in s by its byte, and again where that makes another %XX. A value

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -103,8 +104,9 @@ func callOf(r *http.Request) *call { return r.Context().Value(callKey{}).(*call)
 func (call *call) request() *http.Request {
 	c := call.c
 	r := &http.Request{
-		Method: c.Method(), Host: c.Hostname(), Pattern: c.Route().Path, Header: c.GetReqHeaders(), Body: http.NoBody,
-		URL: &url.URL{Path: c.Path(), RawQuery: c.Context().QueryArgs().String()},
+		Method: c.Method(), Host: c.Hostname(), Header: c.GetReqHeaders(), Body: http.NoBody,
+		URL:     &url.URL{Path: c.Path(), RawQuery: c.Context().QueryArgs().String()},
+		Pattern: strings.ReplaceAll(c.Route().Path, "?", ""), // A missing optional parameter then gives 400.
 	}
 	for _, name := range append([]string{"*", "+"}, c.Route().Params...) {
 		r.SetPathValue(name, c.Params(name))
