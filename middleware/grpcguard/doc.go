@@ -81,7 +81,7 @@
 //
 // When the lease is lost SendMsg and RecvMsg return, even if they wait for a client that neither
 // reads nor writes. Their error matches guard.ErrLost and is the INTERNAL above. Its text names no lock, so the
-// handler may wrap it or put it into a status, unlike the context's Cause, which has the details. What SendMsg has
+// handler may wrap it or put it into a status. The text of context.Cause does name the lock. What SendMsg has
 // accepted before may still go out, and so may the message that it was waiting to send, if the
 // client reads before the handler has returned. Leave the message of such a call alone: the
 // stream may still read it, or write to it. The same happens when guard.Guard.Shutdown runs out of time,

@@ -108,7 +108,8 @@
 //   - Inside authentication: unknown callers must not be able to hold a lock.
 //   - On the route, not around the router: path values exist only there.
 //   - Around the real handler, because the lock ends when the wrapped handler returns. Fiber's
-//     adaptor.HTTPMiddleware wraps a placeholder, which is logged once as an error; the manual has a recipe for Fiber.
+//     adaptor.HTTPMiddleware wraps only a placeholder, and the middleware logs that mistake once. The manual
+//     has a recipe for Fiber.
 //
 // # Request bodies
 //
