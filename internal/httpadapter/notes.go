@@ -26,6 +26,10 @@ type Notes struct {
 	// Failed is set by the adapter if the handler has reported a failure that its response does not show.
 	Failed bool
 
+	// Delegated is set by the adapter if the handler has returned an error, which its framework will answer. Unlike
+	// silence, that is an answer, even if the response has not begun.
+	Delegated bool
+
 	// Bypassed is set by the adapter if the response has begun on a path that avoids httpguard's writer.
 	Bypassed bool
 

@@ -84,7 +84,7 @@ func (x *exchange) finish() {
 		c.Abort()
 		return
 	}
-	c.Request = c.Request.WithContext(contextAfter(x.original.Context(), x.ctx, c.Request.Context()))
+	c.Request = c.Request.WithContext(httpadapter.ContextAfter(x.original.Context(), x.ctx, c.Request.Context()))
 	x.slot.ResponseWriter = outside
 	switch {
 	case x.notes.Replaced:

@@ -27,6 +27,9 @@ func (w *writer) onlyPlanned() bool {
 // failed reports whether the handler has reported a failure that its response does not show.
 func (w *writer) failed() bool { return w.notes != nil && w.notes.Failed }
 
+// delegated reports whether the handler has returned an error for its framework to answer.
+func (w *writer) delegated() bool { return w.notes != nil && w.notes.Delegated }
+
 // bypassed reports whether the response has begun without w, which therefore can neither judge nor replace it.
 func (w *writer) bypassed() bool { return w.notes != nil && w.notes.Bypassed }
 

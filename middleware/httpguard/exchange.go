@@ -52,7 +52,7 @@ func (x *exchange) run(ctx context.Context) error {
 	if x.unfinished != nil {
 		return x.unfinished.cause // Work around the route must not take a deadline for a lost lock.
 	}
-	if x.aborted || saysUnfinished(x.out.status) {
+	if x.aborted || x.out.delegated() || saysUnfinished(x.out.status) {
 		scope.NoteGaveUp(ctx)
 	}
 	return nil

@@ -48,7 +48,8 @@ func (w *writer) doubtful() bool {
 	case w.bypassed():
 		return cancelledByGuard(w.ctx)
 	case w.status == 0:
-		return true
+		// A middleware outside could take the Guard's cancellation for a client that has left, and answer nothing.
+		return !w.delegated() || cancelledByGuard(w.ctx)
 	case w.complete():
 		return false
 	case w.failed():

@@ -1,19 +1,17 @@
-package ginguard
+package httpadapter
 
 import (
 	"context"
 	"reflect"
-
-	"github.com/holdfast-go/holdfast/internal/httpadapter"
 )
 
-// contextAfter returns the request's context for the middlewares outside, once the handlers have returned. outer is
+// ContextAfter returns the request's context for the middlewares outside, once the handlers have returned. outer is
 // what those middlewares passed in, given is what the handlers got, and left is what they have left in the request.
 //
 // The result is not cancelled with the lock and has no fencing token. It keeps the values that the handlers have
 // added, such as the user whom a logger outside wants to name. httpguard.Error can also still see that they have run.
-func contextAfter(outer, given, left context.Context) context.Context {
-	outer = context.WithValue(outer, httpadapter.BegunKey{}, given.Value(httpadapter.BegunKey{}))
+func ContextAfter(outer, given, left context.Context) context.Context {
+	outer = context.WithValue(outer, BegunKey{}, given.Value(BegunKey{}))
 	if identical(left, given) {
 		return outer
 	}
