@@ -73,12 +73,13 @@ contracts() {
 	return $status
 }
 
-# The middlewares for frameworks, with the race detector.
+# The middlewares for frameworks, and the tests that run behind every router, with the race detector.
 frameworks() {
 	local dir status=0
 	for dir in $framework_modules; do
 		(cd "$dir" && list=$(packages -v "$timing") && test_race "$list" -short -timeout 10m) || status=1
 	done
+	(cd internal/examples && test_race ./routers -short -timeout 10m) || status=1
 	return $status
 }
 

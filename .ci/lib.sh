@@ -4,7 +4,7 @@
 module=$(go list -m)
 # These modules are public too. Each requires a version of the main module, which pin.sh sets.
 store_modules='guard/etcdstore guard/zkstore'
-framework_modules='middleware/ginguard'
+framework_modules='middleware/ginguard middleware/echoguard'
 pinned_modules="$store_modules $framework_modules"
 
 timing='/timing(/|$)' # These packages depend on real time, so they run alone and make test leaves them out.

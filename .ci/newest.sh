@@ -30,3 +30,7 @@ test_upgraded
 cd ../../middleware/ginguard
 go get github.com/gin-gonic/gin@latest
 test_upgraded
+
+cd ../echoguard
+go get github.com/labstack/echo/v4@latest github.com/labstack/echo/v5@latest
+test_upgraded

@@ -28,7 +28,8 @@ func standInRepository(t *testing.T) string {
 	t.Helper()
 	files := fstest.MapFS{".ci/setup": {}}
 	for _, dir := range []string{
-		".", "nested", "guard/etcdstore", "guard/zkstore", "middleware/ginguard", "internal/lab", "internal/lab/clientgo",
+		".", "nested", "guard/etcdstore", "guard/zkstore", "middleware/ginguard", "middleware/echoguard",
+		"internal/examples", "internal/lab", "internal/lab/clientgo",
 	} {
 		files[filepath.Join(dir, "go.mod")] = &fstest.MapFile{}
 	}
@@ -75,10 +76,13 @@ func TestEveryStepRunsAndAnyFailureFailsTheCheck(t *testing.T) {
 		{
 			together: []string{
 				"gofmt", "mod tidy", "golangci-lint", "workflow.sh", "api.sh", "standin in root",
-				" . in pgstore", " . in etcdstore", " . in zkstore", "standin in ginguard", "./compat/...", "./repo/...",
+				" . in pgstore", " . in etcdstore", " . in zkstore", "standin in ginguard", "standin in echoguard", "./routers",
+				"./compat/...", "./repo/...",
 			},
 			alone: []string{"redlock/timing in root"},
-			fails: []string{none, "golangci-lint", "standin in root", " . in pgstore", "standin in ginguard", "./compat/...", "redlock/timing"},
+			fails: []string{
+				none, "golangci-lint", "standin in root", " . in pgstore", "standin in ginguard", "./routers", "./compat/...", "redlock/timing",
+			},
 		},
 		{
 			args: []string{"release"},
@@ -87,7 +91,8 @@ func TestEveryStepRunsAndAnyFailureFailsTheCheck(t *testing.T) {
 				"standin in root", "standin in nested", "standin in compat",
 			},
 			alone: []string{
-				"timing in root", "timing in etcdstore", "timing in zkstore", "timing in lab", "timing in ginguard", "timing in nested",
+				"timing in root", "timing in etcdstore", "timing in zkstore", "timing in examples", "timing in lab",
+				"timing in echoguard", "timing in ginguard", "timing in nested",
 				"make clientgo", "-logs", "-control", "-ensemble", "-bench", "-zookeeper 200", "-control",
 			},
 			fails: []string{

@@ -83,7 +83,8 @@ func TestACommitTestsTheCoreEachStoreAndTheNewestRelease(t *testing.T) {
 	tested := dryRun(t, "commit", "core", "contracts", "frameworks", "compat", "redlock")
 	for _, dir := range []string{
 		"guard", "guard/internal/renew", "guard/job", "guard/redisstore", "guard/redisstore/internal/lane", "guard/redlock",
-		"middleware/httpguard", "middleware/ginguard", "middleware/grpcguard", "middleware/lockpage", "otelx",
+		"middleware/httpguard", "middleware/ginguard", "middleware/echoguard", "middleware/echoguard/echo4guard",
+		"middleware/grpcguard", "middleware/lockpage", "otelx", "internal/examples/routers",
 	} {
 		assert.Subset(t, tested[dir], []string{"-race", "-short"}, dir)
 	}

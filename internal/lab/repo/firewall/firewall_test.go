@@ -45,7 +45,7 @@ func list(t *testing.T, dir, goos string) *checker {
 
 func TestPackagesImportWhatTheTableAllows(t *testing.T) {
 	for _, goos := range []string{"linux", "darwin", "windows"} {
-		for _, dir := range []string{"", "/guard/etcdstore", "/guard/zkstore", "/middleware/ginguard"} {
+		for _, dir := range []string{"", "/guard/etcdstore", "/guard/zkstore", "/middleware/ginguard", "/middleware/echoguard"} {
 			c := list(t, root+dir, goos)
 			require.Contains(t, c.all, module+"/guard")
 			for _, p := range c.all {
@@ -85,8 +85,10 @@ func TestRowsAgreeOnWhatNobodyMayImport(t *testing.T) {
 		assert.False(t, allows(r, "otelx"), "%s may import otelx", r.pkg)
 		for _, m := range table {
 			shows := r.pkg == "internal/command/demo" && m.pkg == "middleware/lockpage"
-			adapts := r.pkg == "middleware/ginguard" && m.pkg == "middleware/httpguard"
-			if matches("middleware/...", m.pkg) && !shows && !adapts {
+			forEcho := matches("middleware/echoguard/...", r.pkg)
+			adapts := (forEcho || r.pkg == "middleware/ginguard") && m.pkg == "middleware/httpguard"
+			shares := forEcho && m.pkg == "middleware/echoguard/internal/adapter"
+			if matches("middleware/...", m.pkg) && !shows && !adapts && !shares {
 				assert.False(t, allows(r, m.pkg), "%s may import %s", r.pkg, m.pkg)
 			}
 		}
@@ -102,10 +104,11 @@ func TestNobodyElseBuildsTheClientsOfEtcdAndZooKeeper(t *testing.T) {
 	assert.NotContains(t, string(modules), "zookeeper")
 }
 
-func TestTheMainModuleDoesNotRequireGin(t *testing.T) {
+func TestTheMainModuleDoesNotRequireAFramework(t *testing.T) {
 	modules, err := os.ReadFile(root + "/go.mod")
 	require.NoError(t, err)
 	assert.NotContains(t, string(modules), "github.com/gin-")
+	assert.NotContains(t, string(modules), "github.com/labstack")
 }
 
 func TestPackageOfTestsNeedsNoRow(t *testing.T) {

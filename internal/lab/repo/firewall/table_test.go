@@ -69,6 +69,9 @@ var table = []row{
 	{"otelx", "guard fence internal/untraced" + telemetry, "the API only: choosing an SDK is the application's part"},
 	{"middleware/httpguard", "guard fence retry internal/httpadapter internal/scope", "an HTTP service must not build gRPC"},
 	{"middleware/ginguard", "guard middleware/httpguard internal/httpadapter github.com/gin-gonic/gin", "the rules stay in httpguard; a release freezes the internal names that it uses"},
+	{"middleware/echoguard", "guard middleware/httpguard middleware/echoguard/internal/adapter github.com/labstack/echo/v5", "a service on echo 5 must not build echo 4"},
+	{"middleware/echoguard/echo4guard", "guard middleware/httpguard middleware/echoguard/internal/adapter github.com/labstack/echo/v4", "nor one on echo 4 echo 5"},
+	{"middleware/echoguard/internal/adapter", "guard middleware/httpguard internal/httpadapter", "see ginguard"},
 	{"middleware/lockpage", "guard guard/job fence internal/runs internal/scope github.com/robfig/cron/v3 internal/untraced", "see httpguard"},
 	{"middleware/grpcguard", "guard fence internal/scope" + gRPC, ""},
 
@@ -89,6 +92,8 @@ var brings = map[string]string{
 		"github.com/go-playground/universal-translator github.com/go-playground/validator/v10 github.com/goccy/go-yaml github.com/leodido/go-urn " +
 		"github.com/mattn/go-isatty github.com/pelletier/go-toml/v2 github.com/quic-go/qpack github.com/quic-go/quic-go github.com/ugorji/go/codec " +
 		"go.mongodb.org/mongo-driver/v2 golang.org/x/crypto golang.org/x/net golang.org/x/sys golang.org/x/text google.golang.org/protobuf",
+	"github.com/labstack/echo/v4": "github.com/labstack/gommon github.com/mattn/go-colorable github.com/mattn/go-isatty " +
+		"github.com/valyala/bytebufferpool github.com/valyala/fasttemplate golang.org/x/crypto golang.org/x/net golang.org/x/sys golang.org/x/text",
 	"github.com/go-sql-driver/mysql": "filippo.io/edwards25519",
 	"github.com/jackc/pgx/v5":        "github.com/jackc/pgpassfile github.com/jackc/pgservicefile github.com/jackc/puddle/v2 golang.org/x/sync golang.org/x/text",
 	"github.com/redis/go-redis/v9":   "github.com/cespare/xxhash/v2 go.uber.org/atomic golang.org/x/sys",

@@ -1,0 +1,102 @@
+// Package adapter runs the middlewares of httpguard in either version of echo. It imports neither, so that
+// a program links only the one that it uses.
+//
+// The handlers get a Response of their own, which writes through a handlerWriter into httpguard. What httpguard
+// sends goes through a clientWriter into the writer that the middleware found. So each side has the status, the
+// size and the hooks of the response that it sees, even while httpguard holds that back or replaces it.
+package adapter
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/middleware/httpguard"
+)
+
+// Context is echo's context of one request, together with the handlers after the middleware.
+type Context interface {
+	Request() *http.Request
+	SetRequest(r *http.Request)
+	Path() string
+
+	// CopyParams makes the parameters of the route the path values of r.
+	CopyParams(r *http.Request)
+
+	// Writer and SetWriter are echo's Response and SetResponse.
+	Writer() http.ResponseWriter
+	SetWriter(w http.ResponseWriter)
+
+	// CurrentResponse returns the Response that Writer is or wraps.
+	CurrentResponse() Response
+
+	// NewResponse returns a Response that writes to w.
+	NewResponse(w http.ResponseWriter) Response
+
+	// Next runs the handlers.
+	Next() error
+
+	// Error calls the router's HTTPErrorHandler.
+	Error(err error)
+}
+
+// Response is an *echo.Response, with pointers to the fields that both versions have.
+type Response struct {
+	Self interface {
+		http.ResponseWriter
+		Before(hook func())
+		After(hook func())
+	}
+	Writer    *http.ResponseWriter
+	Status    *int
+	Size      *int64
+	Committed *bool
+}
+
+// copyState takes the status, the size and whether the response is committed from another.
+func (r Response) copyState(from Response) {
+	*r.Status, *r.Size, *r.Committed = *from.Status, *from.Size, *from.Committed
+}
+
+// Kind says which middleware of httpguard is adapted.
+type Kind int
+
+// These are the kinds.
+const (
+	New Kind = iota
+	Idempotent
+	Track
+)
+
+// Adapt builds the route of middleware once, because echo 4 applies a middleware again for each request. The
+// function that it returns serves one request.
+func Adapt(kind Kind, middleware func(http.Handler) http.Handler) func(Context) error {
+	route := middleware(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		exchangeOf(r).runChain(w, r)
+	}))
+	return func(c Context) (err error) {
+		x := newExchange(kind, c)
+		defer x.finish(&err)
+		route.ServeHTTP(&x.client, x.request)
+		x.served = true
+		return x.err
+	}
+}
+
+// Key returns a key that passes the request's Context to f. pkg is the package whose middlewares make a C.
+func Key[C Context](pkg string, f func(c C) ([]string, error)) httpguard.Key {
+	misplaced := fmt.Errorf("%s: a Key needs a middleware of this package: %w", pkg, guard.ErrInvalid)
+	return func(r *http.Request) ([]string, error) {
+		x := exchangeOf(r)
+		if x == nil {
+			return nil, misplaced
+		}
+		c, sameVersion := x.echo.(C)
+		if !sameVersion {
+			return nil, misplaced
+		}
+		defer c.SetRequest(c.Request())
+		c.SetRequest(r) // If f parses the form, Idempotent and the handlers must find it.
+		return f(c)
+	}
+}

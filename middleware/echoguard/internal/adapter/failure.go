@@ -1,0 +1,52 @@
+package adapter
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/httpadapter"
+)
+
+// noteError tells httpguard about the error that the handlers have returned. Only Idempotent answers it here,
+// because it stores nothing but what is written inside it.
+func (x *exchange) noteError() {
+	if x.kind == Idempotent && !x.begun() && !cancelledByGuard(x.ctx) {
+		x.echo.Error(x.err)
+		x.answered = x.begun()
+	}
+	x.notes.Delegated = !x.begun()
+	x.notes.Failed = !x.answered && x.handler.status < http.StatusBadRequest
+}
+
+// begun reports whether the handlers have begun a response.
+func (x *exchange) begun() bool {
+	return *x.inner.Committed || x.handler.status != 0 || x.notes.Bypassed
+}
+
+// cancelledByGuard reports whether ctx has ended because of a shutdown or a lost lock. httpguard then answers that
+// the outcome is unknown, which the error handler could not say.
+func cancelledByGuard(ctx context.Context) bool {
+	cause := context.Cause(ctx)
+	return errors.Is(cause, guard.ErrLost) || errors.Is(cause, guard.ErrClosed)
+}
+
+// noteCut records that httpguard is breaking the response off with a panic. That panic is not the handlers' own.
+func (x *exchange) noteCut() { x.outermost.cut = errors.Join(x.err, http.ErrAbortHandler) }
+
+// absorbAbort ends the panic p if it can break the response off without the server's help. echo's logger would not
+// log a request that ends in a panic.
+func (x *exchange) absorbAbort(p any) {
+	if p == nil { // The goroutine is exiting.
+		return
+	}
+	if p != http.ErrAbortHandler || !httpadapter.Abort(x.client.outside) { //nolint:errorlint // net/http compares it in the same way.
+		panic(p)
+	}
+	// Not every listener's connections obey a deadline. HTTP/2 cannot be hijacked, but its server keeps the deadline itself.
+	if conn, _, err := http.NewResponseController(x.client.outside).Hijack(); err == nil {
+		_ = conn.Close()
+	}
+	x.closeResponse()
+}
