@@ -1,4 +1,5 @@
-// Package echolock puts locks on routes of echo.
+// Package echolock is a fixture: the adapter for echo 4 that users have copied from earlier releases, and that has
+// to keep working. Do not change it. New programs use the module middleware/echoguard.
 package echolock
 
 import (

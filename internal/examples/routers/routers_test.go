@@ -13,11 +13,15 @@ import (
 	"github.com/gorilla/mux"
 	"github.com/labstack/echo/v4"
 	echomiddleware "github.com/labstack/echo/v4/middleware"
+	echo5 "github.com/labstack/echo/v5"
+	echo5middleware "github.com/labstack/echo/v5/middleware"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/examples/echolock"
 	"github.com/holdfast-go/holdfast/internal/examples/ginlock"
 	"github.com/holdfast-go/holdfast/internal/examples/muxlock"
+	"github.com/holdfast-go/holdfast/middleware/echoguard"
+	"github.com/holdfast-go/holdfast/middleware/echoguard/echo4guard"
 	"github.com/holdfast-go/holdfast/middleware/ginguard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
@@ -35,14 +39,20 @@ var routers = map[string]func(orders *guard.Guard, h http.HandlerFunc) http.Hand
 		r.With(byID(orders)).Handle("/orders/{id}", h)
 		return r
 	},
-	"echo": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
-		e := echo.New()
-		e.Use(echomiddleware.Recover())
-		e.Any("/orders/:id", func(c echo.Context) error {
+	"echo 5": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
+		e := echo5.New()
+		e.Use(echo5middleware.Recover())
+		e.Any("/orders/:id", func(c *echo5.Context) error {
 			h(c.Response(), c.Request())
-			return c.Request().Context().Err() // as a query would
-		}, echolock.On(byID(orders)))
+			return c.Request().Context().Err() // A query would return this.
+		}, echoguard.New(orders, httpguard.Int("id")))
 		return e
+	},
+	"echo 4": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
+		return onEcho4(echo4guard.New(orders, httpguard.Int("id")), h)
+	},
+	"echo 4 with the copied adapter": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
+		return onEcho4(echolock.On(byID(orders)), h)
 	},
 	"gin": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
 		g := gin.New()
@@ -62,6 +72,16 @@ var routers = map[string]func(orders *guard.Guard, h http.HandlerFunc) http.Hand
 		r.Handle("/orders/{id}", byID(orders)(h))
 		return recovered(r)
 	},
+}
+
+func onEcho4(lock echo.MiddlewareFunc, h http.HandlerFunc) http.Handler {
+	e := echo.New()
+	e.Use(echomiddleware.Recover())
+	e.Any("/orders/:id", func(c echo.Context) error {
+		h(c.Response(), c.Request())
+		return c.Request().Context().Err() // as a query would
+	}, lock)
+	return e
 }
 
 func byID(orders *guard.Guard) wrapper { return httpguard.New(orders, httpguard.Int("id")) }

@@ -21,7 +21,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
-	"github.com/holdfast-go/holdfast/internal/examples/echolock"
 	"github.com/holdfast-go/holdfast/internal/examples/ginlock"
 	"github.com/holdfast-go/holdfast/middleware/ginguard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
@@ -63,13 +62,6 @@ func exportBuffered(w http.ResponseWriter, r *http.Request) {
 	if query(r.Context()) {
 		rows.Write([]string{"row 2"})
 	}
-}
-
-func behindEcho(adapter echo.MiddlewareFunc, h echo.HandlerFunc) http.Handler {
-	router := echo.New()
-	router.Use(adapter)
-	router.POST("/", h)
-	return router
 }
 
 type ginMount = func(lock middlewares, h gin.HandlerFunc) http.Handler
@@ -123,23 +115,18 @@ var exports = map[string]struct {
 		}))
 	}},
 	// Like older copies of echolock, WrapMiddleware lets echo call WriteHeader for the handler.
-	"echo's plain response": {[]int{200}, func(lock middlewares, _ int) http.Handler {
-		return behindEcho(echo.WrapMiddleware(lock.wrap), echo.WrapHandler(http.HandlerFunc(export)))
+	"echo's WrapMiddleware": {[]int{200}, func(lock middlewares, _ int) http.Handler {
+		return behindEcho(echo.WrapHandler(http.HandlerFunc(export)), echo.WrapMiddleware(lock.wrap))
 	}},
-	"echo and a deferred Flush": {[]int{200}, func(lock middlewares, _ int) http.Handler {
-		return behindEcho(echolock.On(lock.wrap), echo.WrapHandler(http.HandlerFunc(exportBuffered)))
-	}},
-	"echo's Stream": {[]int{200, 201}, func(lock middlewares, status int) http.Handler {
-		return behindEcho(echolock.On(lock.wrap), func(c echo.Context) error {
-			ctx := c.Request().Context()
-			rows, sink := io.Pipe()
-			go func() {
-				writeRows(ctx, sink)
-				sink.CloseWithError(ctx.Err())
-			}()
-			return c.Stream(status, "text/plain", rows)
-		})
-	}},
+	"echo 5's plain response":                     {[]int{200}, plainOnEcho(behindEcho5, export)},
+	"echo 4's plain response":                     {[]int{200}, plainOnEcho(behindEcho4, export)},
+	"echo 5 and a deferred Flush":                 {[]int{200}, plainOnEcho(behindEcho5, exportBuffered)},
+	"echo 4 and a deferred Flush":                 {[]int{200}, plainOnEcho(behindEcho4, exportBuffered)},
+	"echo 4 and a deferred Flush, copied adapter": {[]int{200}, plainOnEcho(behindCopiedEchoAdapter, exportBuffered)},
+	"echo 5's Stream":                             {[]int{200, 201}, streamOnEcho(behindEcho5)},
+	"echo 4's Stream":                             {[]int{200, 201}, streamOnEcho(behindEcho4)},
+	"echo 4's Stream, copied adapter":             {[]int{200, 201}, streamOnEcho(behindCopiedEchoAdapter)},
+
 	"gin's Status and a deferred Flush":                 {[]int{200, 201}, statusAndDeferredFlush(behindGin)},
 	"gin's Status and silence":                          {[]int{200, 201}, statusAndSilence(behindGin)},
 	"gin's Status and a deferred Flush, copied adapter": {[]int{200, 201}, statusAndDeferredFlush(behindCopiedAdapter)},
@@ -195,15 +182,21 @@ func (m middlewares) wrap(h http.Handler) http.Handler {
 	return h
 }
 
-func (m middlewares) ofGin() (chain gin.HandlersChain) {
-	if m.track {
-		chain = append(chain, ginguard.Track(m.locks))
+func (m middlewares) ofGin() gin.HandlersChain {
+	user := httpguard.Header("User")
+	return chosen(m.guarding, ginguard.Track(m.locks), ginguard.Idempotent(m.locks, user, time.Hour), ginguard.New(m.locks, user))
+}
+
+// chosen returns those of a framework's middlewares that g uses, from the outside in.
+func chosen[Middleware any](g guarding, track, idempotent, lock Middleware) (chain []Middleware) {
+	if g.track {
+		chain = append(chain, track)
 	}
-	if m.idempotent {
-		chain = append(chain, ginguard.Idempotent(m.locks, httpguard.Header("User"), time.Hour))
+	if g.idempotent {
+		chain = append(chain, idempotent)
 	}
-	if m.lock {
-		chain = append(chain, ginguard.New(m.locks, httpguard.Header("User")))
+	if g.lock {
+		chain = append(chain, lock)
 	}
 	return chain
 }

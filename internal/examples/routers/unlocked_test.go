@@ -11,36 +11,52 @@ import (
 	"github.com/gin-gonic/gin"
 	"github.com/labstack/echo/v4"
 	echomiddleware "github.com/labstack/echo/v4/middleware"
+	echo5 "github.com/labstack/echo/v5"
+	echo5middleware "github.com/labstack/echo/v5/middleware"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
-	"github.com/holdfast-go/holdfast/internal/examples/echolock"
+	"github.com/holdfast-go/holdfast/middleware/echoguard"
+	"github.com/holdfast-go/holdfast/middleware/echoguard/echo4guard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
 // The manual lists these mountings under "Running unlocked by mistake". The handler takes longer than the timeouts.
 func TestTheLockLastsUntilTheWrappedHandlerReturns(t *testing.T) {
 	const timeout = time.Second
+	id := httpguard.Query("id")
+	lock := func(locks *guard.Guard, h http.Handler) http.Handler { return httpguard.New(locks, id)(h) }
 	onGin := func(handlers ...gin.HandlerFunc) http.Handler {
 		g := gin.New()
 		g.Any("/", handlers...)
 		return g
 	}
 	for name, tc := range map[string]struct {
-		mount  func(lock wrapper, h http.Handler) http.Handler
+		mount  func(locks *guard.Guard, h http.Handler) http.Handler
 		locked bool
 	}{
-		"gin.WrapH around a placeholder": {func(lock wrapper, h http.Handler) http.Handler {
-			return onGin(gin.WrapH(lock(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))), gin.WrapH(h))
+		"gin.WrapH around a placeholder": {func(locks *guard.Guard, h http.Handler) http.Handler {
+			return onGin(gin.WrapH(lock(locks, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))), gin.WrapH(h))
 		}, false},
-		"gin.WrapH around the handler": {func(lock wrapper, h http.Handler) http.Handler { return onGin(gin.WrapH(lock(h))) }, true},
-		"TimeoutHandler inside":        {func(lock wrapper, h http.Handler) http.Handler { return lock(http.TimeoutHandler(h, timeout, "")) }, false},
-		"TimeoutHandler outside":       {func(lock wrapper, h http.Handler) http.Handler { return http.TimeoutHandler(lock(h), timeout, "") }, true},
-		"ContextTimeout of echo inside": {func(lock wrapper, h http.Handler) http.Handler {
+		"gin.WrapH around the handler": {func(locks *guard.Guard, h http.Handler) http.Handler {
+			return onGin(gin.WrapH(lock(locks, h)))
+		}, true},
+		"TimeoutHandler inside": {func(locks *guard.Guard, h http.Handler) http.Handler {
+			return lock(locks, http.TimeoutHandler(h, timeout, ""))
+		}, false},
+		"TimeoutHandler outside": {func(locks *guard.Guard, h http.Handler) http.Handler {
+			return http.TimeoutHandler(lock(locks, h), timeout, "")
+		}, true},
+		"ContextTimeout of echo 5 inside": {func(locks *guard.Guard, h http.Handler) http.Handler {
+			e := echo5.New()
+			e.Any("/", echo5.WrapHandler(h), echoguard.New(locks, id), echo5middleware.ContextTimeout(timeout))
+			return e
+		}, true},
+		"ContextTimeout of echo 4 inside": {func(locks *guard.Guard, h http.Handler) http.Handler {
 			e := echo.New()
-			e.Any("/", echo.WrapHandler(h), echolock.On(lock), echomiddleware.ContextTimeout(timeout))
+			e.Any("/", echo.WrapHandler(h), echo4guard.New(locks, id), echomiddleware.ContextTimeout(timeout))
 			return e
 		}, true},
 	} {
@@ -56,7 +72,7 @@ func TestTheLockLastsUntilTheWrappedHandlerReturns(t *testing.T) {
 					assert.Equal(t, tc.locked, guard.Holds(r.Context(), locks.Name("42")))
 					free <- ran
 				})
-				router := tc.mount(httpguard.New(locks, httpguard.Query("id")), handler)
+				router := tc.mount(locks, handler)
 				router.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/?id=42", http.NoBody))
 				assert.Equal(t, tc.locked, !<-free)
 				require.NoError(t, locks.Close(t.Context()))
