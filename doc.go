@@ -30,6 +30,7 @@
 //
 //	middleware/httpguard  a lock for each HTTP route
 //	middleware/ginguard   the same for gin, in a module of its own
+//	middleware/echoguard  the same for echo 5 and 4, in a module of its own
 //	middleware/grpcguard  a lock for each gRPC method
 //	middleware/lockpage   a web page that shows holders and waiters
 //	otelx                 OpenTelemetry spans and metrics

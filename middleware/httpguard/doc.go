@@ -74,8 +74,7 @@
 // The middlewares cannot tell a handler's WriteHeader from that of a wrapper between them and the handler. They
 // miss a cut if the whole body was buffered until after the cancellation, by that wrapper or by the handler, and
 // the wrapper then calls WriteHeader. So put compression outside New and Idempotent, or outside Track for a route
-// without them. The routers of gin and echo are such wrappers too, so use ginguard or the manual's adapter for echo,
-// also for Track.
+// without them. The routers of gin and echo are such wrappers too, so use ginguard or echoguard, also for Track.
 //
 // A response breaks off by a panic with ErrAbortHandler and an expired write deadline. The client misses both only
 // if a recovery outside swallows the panic and a wrapper hides the connection. A wrapper does not hide it if it has
@@ -97,10 +96,17 @@
 // The release takes a round trip, and at most the guard's ReleaseWithin if the store
 // does not answer: choose a WriteTimeout that leaves room for it.
 //
+// # Differences
+//
+// A request that meets no fault gets the same status, headers and body as without these middlewares, also behind
+// compression and a recovery. [Idempotent] has the exceptions that its comment lists, and discards what a handler
+// has written before a panic. Under New and Idempotent, a panic with ErrAbortHandler breaks the response off even if
+// a recovery swallows it, and a logger outside sees nothing of what was buffered.
+//
 // # Order of middlewares
 //
 // From the outside in: recovery, tracing and metrics, [Track], authentication,
-// [http.TimeoutHandler], the lock, the handler. Package ginguard has the order for gin.
+// [http.TimeoutHandler], the lock, the handler. Packages ginguard and echoguard have their own orders.
 //
 //   - Inside TimeoutHandler, which returns at its limit while the handler goes
 //     on. A lock around it would be released with the handler still at work. A

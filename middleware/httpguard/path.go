@@ -33,7 +33,7 @@ func Int(names ...string) Key {
 //
 // An empty value is refused with 400. A request without the wildcard is refused with 500: the lock is
 // mounted around the router instead of on the route, or the router does not call
-// [http.Request.SetPathValue]. net/http, chi and ginguard do; the examples for echo, gorilla/mux and Fiber
+// [http.Request.SetPathValue]. net/http, chi, ginguard and echoguard do; the examples for gorilla/mux and Fiber
 // in internal/examples do it for them. PathValue panics without names.
 func PathValue(names ...string) Key {
 	need("PathValue", names...)

@@ -12,8 +12,8 @@ import (
 
 // Track returns a middleware that makes each request running work of locks, as guard.Guard.Track does. A
 // shutdown then waits for the request and lets it take further locks. It takes no lock itself and sends
-// nothing to the store. Put it around the router. With gin use ginguard.Track instead, and with echo make it the
-// router's first middleware through the manual's adapter. Stop the server with guard.Guard.ShutdownWith.
+// nothing to the store. Put it around the router. With gin or echo use the Track of ginguard or echoguard
+// instead. Stop the server with guard.Guard.ShutdownWith.
 //
 // A request that arrives once the Guard accepts no new work gets 503, on any route. If the shutdown runs out
 // of time it cancels the request's context. "Unfinished responses" in the package comment says what the client
