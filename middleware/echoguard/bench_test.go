@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
@@ -52,7 +54,7 @@ func compareAddedTime(b *testing.B, v version, body string) {
 	answer := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusOK)
-		json.NewEncoder(w).Encode(body)
+		assert.NoError(b, json.NewEncoder(w).Encode(body))
 	})
 	plain, plainLocked := http.NewServeMux(), http.NewServeMux()
 	plain.Handle("POST /orders/{id}", answer)

@@ -195,7 +195,7 @@ func TestServeUnlockedKeepsTheRulesForErrors(t *testing.T) {
 			r := newReplica(t)
 			r.store.SetOutage(true)
 			router := v.build(app{onRoute: []layer{lockLayer(r.locks, user, fallback)}, handler: ways["an error"], onError: answerAlways})
-			assert.Equal(t, declinedOnce, post(t.Context(), router).Body.String())
+			assert.JSONEq(t, declinedOnce, post(t.Context(), router).Body.String())
 		})
 	})
 }

@@ -330,7 +330,7 @@ func TestAHundredRepeatsOverReplicasOfBothVersionsOnRedisGetOneAnswer(t *testing
 					return false
 				}
 				assert.Equal(t, http.StatusPaymentRequired, w.Code)
-				assert.Equal(t, declinedOnce, w.Body.String())
+				assert.JSONEq(t, declinedOnce, w.Body.String())
 				return true
 			}, time.Minute, 50*time.Millisecond)
 		})

@@ -17,7 +17,8 @@ import (
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
-const declinedOnce = `{"error":"card declined"}` + "\n"
+// declinedOnce is one answer. Two of them would not be valid JSON.
+const declinedOnce = `{"error":"card declined"}`
 
 // outsiders are middlewares of the router. Some put their own writer back into the Context when they return.
 var outsiders = []string{"", "gzip", "gzip-large", "dump", "wrapped", "track gzip", "track gzip-large", "gzip-large track", "track stamp gzip"}
@@ -34,7 +35,7 @@ func TestAnErrorHandlerThatChecksNothingAnswersOnce(t *testing.T) {
 				for range 2 {
 					status, body := postTo(t, server)
 					assert.Equal(t, http.StatusPaymentRequired, status, "%s %s", outside, ours)
-					assert.Equal(t, declinedOnce, body, "%s %s", outside, ours)
+					assert.JSONEq(t, declinedOnce, body, "%s %s", outside, ours)
 				}
 				assert.Equal(t, 1, runs)
 			}

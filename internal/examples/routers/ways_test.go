@@ -1,7 +1,6 @@
 package routers_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -65,7 +64,7 @@ var ways = map[string]http.HandlerFunc{
 	"two answers":     steps(answering(400, "one"), answering(422, "two")),
 	"JSON": func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		json.NewEncoder(w).Encode(map[string]string{"order": r.PathValue("id"), "cents": r.FormValue("cents")})
+		fmt.Fprintf(w, `{"order":%q,"cents":%q}`, r.PathValue("id"), r.FormValue("cents"))
 	},
 	"a body without a type": func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html>paid</html>") },
 	"the request's body":    func(w http.ResponseWriter, r *http.Request) { answering(200)(w, r); io.Copy(w, r.Body) },
