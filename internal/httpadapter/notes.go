@@ -30,6 +30,9 @@ type Notes struct {
 	// silence, that is an answer, even if the response has not begun.
 	Delegated bool
 
+	// Expired is set by the adapter if a deadline has passed that a middleware inside had given the handler.
+	Expired bool
+
 	// Bypassed is set by the adapter if the response has begun on a path that avoids httpguard's writer.
 	Bypassed bool
 

@@ -30,6 +30,12 @@ func (w *writer) failed() bool { return w.notes != nil && w.notes.Failed }
 // delegated reports whether the handler has returned an error for its framework to answer.
 func (w *writer) delegated() bool { return w.notes != nil && w.notes.Delegated }
 
+// expired reports whether the handler has passed a deadline that w.ctx does not have.
+func (w *writer) expired() bool { return w.notes != nil && w.notes.Expired }
+
+// ended reports whether the handler's context has ended.
+func (w *writer) ended() bool { return ended(w.ctx) || w.expired() }
+
 // bypassed reports whether the response has begun without w, which therefore can neither judge nor replace it.
 func (w *writer) bypassed() bool { return w.notes != nil && w.notes.Bypassed }
 

@@ -35,6 +35,9 @@ func (w *writer) unfinished() *unfinishedError {
 	if cause := guard.Cause(w.ctx); cause != nil {
 		return &unfinishedError{cause}
 	}
+	if w.expired() {
+		return &unfinishedError{context.DeadlineExceeded}
+	}
 	return nil
 }
 
@@ -57,14 +60,14 @@ func (w *writer) doubtful() bool {
 	case cancelledByGuard(w.ctx):
 		return successWithBody(w.status) && !w.confirmed
 	}
-	return (w.provisional || w.onlyPlanned()) && ended(w.ctx)
+	return (w.provisional || w.onlyPlanned()) && w.ended()
 }
 
 // unfinishedBehindRouter is unfinished for [Track], which sees a response only after it has passed through a
 // router and its middlewares.
 func (w *writer) unfinishedBehindRouter() *unfinishedError {
 	if !cancelledByGuard(w.ctx) {
-		if ended(w.ctx) { // This has nothing to do with locks, so it is answered as without Track.
+		if w.ended() { // This has nothing to do with locks, so it is answered as without Track.
 			return nil
 		}
 		return w.unfinished()
