@@ -1,6 +1,7 @@
 package echoguard
 
 import (
+	"errors"
 	"net/http"
 
 	"github.com/labstack/echo/v5"
@@ -23,6 +24,16 @@ func bind(serve func(adapter.Context) error) echo.MiddlewareFunc {
 func (c binding) Writer() http.ResponseWriter     { return c.Response() }
 func (c binding) SetWriter(w http.ResponseWriter) { c.SetResponse(w) }
 func (c binding) Next() error                     { return c.next(c.Context) }
+func (binding) NotFound() error                   { return echo.ErrNotFound }
+
+func (binding) ExceedsBodyLimit(err error) bool {
+	return errors.Is(err, echo.ErrStatusRequestEntityTooLarge)
+}
+
+func (c binding) Unrouted() bool {
+	route := c.RouteInfo()
+	return route.Method == echo.RouteNotFound || route.Name == echo.NotFoundRouteName || route.Name == echo.MethodNotAllowedRouteName
+}
 
 func (c binding) Error(err error) {
 	if router := c.Echo(); router != nil { // A test can make a Context without one.

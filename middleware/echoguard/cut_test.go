@@ -10,11 +10,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	echo4 "github.com/labstack/echo/v4"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/middleware/echoguard/echo4guard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
@@ -114,13 +116,27 @@ func TestTheAnswerInPlaceOfAHandlerGetsNoSecondBodyAndItsErrorIsLogged(t *testin
 	})
 }
 
+func TestTheLoggerShowsTheAnswerInPlaceOfAHandlerThatHasSucceeded(t *testing.T) {
+	onBoth(t, func(t *testing.T, v version) {
+		var logged logLine
+		service := cutAfter(t, "lock", ways["JSON"], replica.loseLock)
+		service.use = append([]layer{loggerLayer(false, func(line logLine) { logged = line })}, service.use...)
+		w := post(t.Context(), v.build(service))
+		assert.Equal(t, http.StatusInternalServerError, logged.Status)
+		assert.EqualValues(t, w.Body.Len(), logged.Size)
+	})
+}
+
 func TestALoggerOutsideTrackSeesAResponseThatBreaksOff(t *testing.T) {
 	stream := func(c echoContext) error { ways["Flush"](c); return errDeclined }
 	onBoth(t, func(t *testing.T, v version) {
-		for order, cut := range map[string]fault{manualOrder: replica.shutDown, manualOrder + " lock": replica.loseLock} {
+		for order, cut := range map[string]fault{
+			manualOrder: replica.shutDown, manualOrder + " lock": replica.loseLock, "track idempotent lock": replica.loseLock,
+		} {
 			logged := make(chan error, 1)
-			logger := custom(func(_ echoContext, next func() error) error {
+			logger := custom(func(c echoContext, next func() error) error {
 				err := next()
+				assert.True(t, c.response().committed, "the error handler must not answer")
 				logged <- err
 				return err
 			})
@@ -221,6 +237,55 @@ func TestOnlyAChosenStatusOutlastsTheDeadline(t *testing.T) {
 				})
 			}
 		}
+	})
+}
+
+func TestADeadlineThatAMiddlewareInsideHasSetCountsToo(t *testing.T) {
+	onBoth(t, func(t *testing.T, v version) {
+		for way, want := range map[string]int{"JSON": 200, "Write": 500, "silence": 500, "an error after a row": 500} {
+			for _, order := range []string{"lock timeout", "idempotent timeout", "track idempotent lock timeout", "track timeout"} {
+				synctest.Test(t, func(t *testing.T) {
+					router := v.route(newLocks(t), order, func(c echoContext) error {
+						defer untilCancelled(c)
+						return ways[way](c)
+					})
+					want := want
+					if order == "track timeout" { // A deadline has nothing to do with Track.
+						want = http.StatusOK
+					}
+					assert.Equal(t, want, post(t.Context(), router).Code, "%s under %s", way, order)
+					assert.Equal(t, want, post(t.Context(), router).Code, "the repeat of %s under %s", way, order)
+				})
+			}
+		}
+	})
+}
+
+// deepSerializer stands for a JSON library that calls Write from further down than echo's own does.
+type deepSerializer struct{ echo4.DefaultJSONSerializer }
+
+func (s deepSerializer) Serialize(c echo4.Context, value any, indent string) (err error) {
+	var descend func(frames int)
+	descend = func(frames int) {
+		if frames > 0 {
+			descend(frames - 1)
+			return
+		}
+		err = s.DefaultJSONSerializer.Serialize(c, value, indent)
+	}
+	descend(8)
+	return err
+}
+
+func TestJSONOfEcho4ChoosesItsStatusWithAnotherSerializerToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		router := echo4.New()
+		router.JSONSerializer = deepSerializer{}
+		router.POST("/orders/:id", func(c echo4.Context) error {
+			defer time.Sleep(time.Minute)
+			return c.JSON(http.StatusOK, paid)
+		}, echo4guard.New(newLocks(t), user))
+		assert.Equal(t, http.StatusOK, postFor(t, time.Second, router).Code)
 	})
 }
 

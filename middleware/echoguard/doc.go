@@ -13,7 +13,10 @@
 // # Order of middlewares
 //
 // From the outside in: tracing and the logger, Gzip, Track, Recover, ContextTimeout, authentication, Idempotent, New,
-// the handler. Gzip delays the status, so inside Track it could hide that a shutdown has cut a handler short.
+// the handler. Gzip delays the status, so inside Track it could hide that a shutdown has cut a handler short. Inside New
+// or Idempotent, echo.WrapMiddleware can hide that too, or that a deadline has.
+//
+// On a group, New and Idempotent also see the unknown paths. If the key needs a parameter that those lack, they get 404.
 //
 // # Errors
 //
@@ -22,7 +25,8 @@
 //
 // If the lock was lost or a shutdown has cancelled the handler, the client gets httpguard's 500 with the code "lost"
 // instead. The error is still returned, for the logger. The middlewares' own answers, such as 409, are not errors and
-// do not pass through the HTTPErrorHandler. Use [httpguard.Respond] to change them.
+// do not pass through the HTTPErrorHandler. That includes the 413 for a body that exceeds a BodyLimit while they read
+// it. Use [httpguard.Respond] to change them.
 //
 // If an error is returned after one of these middlewares has answered, whatever the HTTPErrorHandler writes is dropped.
 // Let it return early for a committed response all the same, as echo's default does. Otherwise it logs twice, and it
@@ -43,6 +47,7 @@
 //     the handlers. A Before hook that changes the status must do so in the Response on which it was registered.
 //   - If a handler answers twice behind a Gzip with MinLength, the first status counts and not the last.
 //   - With AutoHandleHEAD and a wrapper outside Track, the logger shows the size 0 for a HEAD request.
-//   - Before echo 5.4.7 a Response takes a status of 1xx for the final one. With these middlewares it also does so
-//     behind Gzip. Write such a status to the writer under the Response.
+//   - What a handler writes to the writer under its Response passes through the hooks and wrappers outside.
+//   - Before echo 5.4.7 a Response takes a 1xx, such as one that Proxy forwards, for the final status. The client then
+//     gets 200 as without these middlewares, but repeats under Idempotent get 500.
 package echoguard

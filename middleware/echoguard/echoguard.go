@@ -17,7 +17,7 @@ import (
 //
 // The options, status codes and panics are those of [httpguard.New].
 func New(locks *guard.Guard, key httpguard.Key, opts ...httpguard.Option) echo.MiddlewareFunc {
-	return bind(adapter.Adapt(adapter.New, httpguard.New(locks, key, opts...)))
+	return bind(adapter.Adapt(adapter.New, httpguard.New(locks, adapter.OnRoutes(key), opts...)))
 }
 
 // Idempotent returns a middleware that runs the handlers after it at most once for each caller and
@@ -32,7 +32,7 @@ func New(locks *guard.Guard, key httpguard.Key, opts ...httpguard.Option) echo.M
 // Repeats get 500 with the code "lost" if the HTTPErrorHandler writes nothing, or if the handlers return an error
 // after they have begun a response with a status below 400.
 func Idempotent(locks *guard.Guard, caller httpguard.Key, keep time.Duration, opts ...httpguard.Option) echo.MiddlewareFunc {
-	return bind(adapter.Adapt(adapter.Idempotent, httpguard.Idempotent(locks, caller, keep, opts...)))
+	return bind(adapter.Adapt(adapter.Idempotent, httpguard.Idempotent(locks, adapter.OnRoutes(caller), keep, opts...)))
 }
 
 // Track returns a middleware that makes a shutdown of locks wait for each request, as [httpguard.Track] does.
@@ -46,7 +46,8 @@ func Track(locks *guard.Guard, opts ...httpguard.Option) echo.MiddlewareFunc {
 }
 
 // Key returns a key that reads the echo.Context, for example the user whom the authentication has left there. The
-// rules of [httpguard.Key] apply to f, so it must not bind the body. It must not keep c either.
+// rules of [httpguard.Key] apply to f, so it must not bind the body, and its error gives 400 even if it is an
+// echo.HTTPError. It must not keep c.
 //
 // The key works with the middlewares of this package, also inside [httpguard.Join]. With others it returns
 // an error that matches guard.ErrInvalid. Key panics if f is nil.

@@ -200,6 +200,20 @@ func TestTheMiddlewaresOutsideGetAContextWithoutTheLock(t *testing.T) {
 	})
 }
 
+func TestAHookOutsideGetsALiveContextAfterATimeoutInside(t *testing.T) {
+	onBoth(t, func(t *testing.T, v version) {
+		for _, order := range []string{"lock timeout", "track idempotent timeout lock", "track idempotent lock timeout"} {
+			inHook := errDeclined
+			session := custom(func(c echoContext, next func() error) error {
+				c.response().before(func() { inHook = c.Request().Context().Err() })
+				return next()
+			})
+			post(t.Context(), v.build(app{use: []layer{session}, onRoute: chain(newLocks(t), order), handler: ways["JSON"]}))
+			assert.NoError(t, inHook, order)
+		}
+	})
+}
+
 func TestEachHookRunsOnceForEachResponse(t *testing.T) {
 	onBoth(t, func(t *testing.T, v version) {
 		for _, order := range []string{"lock", "track idempotent lock", "stamp track stamp-for-good", "track wrapped"} {

@@ -2,8 +2,10 @@ package echoguard_test
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,7 +27,11 @@ var outsiders = []string{"", "gzip", "gzip-large", "dump", "wrapped", "track gzi
 
 func TestAnErrorHandlerThatChecksNothingAnswersOnce(t *testing.T) {
 	onBoth(t, func(t *testing.T, v version) {
-		for _, outside := range outsiders {
+		orders := slices.Clone(outsiders)
+		if v.major == 5 { // In echo 4 a wrapper that puts its writer back opens the response again, as the package comment says.
+			orders = append(orders, "stamp", "stamp track", "gzip-large track stamp")
+		}
+		for _, outside := range orders {
 			for _, ours := range []string{"idempotent", "idempotent lock", "lock idempotent"} {
 				locks, runs := newLocks(t), 0
 				server := serve(t, v.build(app{
@@ -95,6 +101,17 @@ func TestAnErrorThatNobodyAnswersIsNotReplayedAsASuccess(t *testing.T) {
 		repeat := post(t.Context(), router)
 		assert.Equal(t, http.StatusInternalServerError, repeat.Code)
 		assert.Contains(t, repeat.Body.String(), `"code":"lost"`)
+	})
+}
+
+func TestAnErrorAfterAWriteUnderTheResponseIsNotReplayedAsASuccess(t *testing.T) {
+	onBoth(t, func(t *testing.T, v version) {
+		router := v.route(newLocks(t), "idempotent", func(c echoContext) error {
+			io.WriteString(c.response().beneath, "row")
+			return errDeclined
+		})
+		post(t.Context(), router)
+		assert.Equal(t, http.StatusInternalServerError, post(t.Context(), router).Code)
 	})
 }
 

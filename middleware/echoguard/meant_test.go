@@ -51,11 +51,6 @@ func (c *comparison) allowMeantDifference(t *testing.T) {
 		assert.Equal(t, c.want.Body, c.got.Body)
 		c.want = c.got
 
-	case c.major == 5 && c.way == "early hints" && strings.HasSuffix(c.stack, "gzip track recovery session wrapped"):
-		// The hints go through the Response, which takes them for the final status before echo 5.4.7. Gzip alone hides that.
-		assert.Equal(t, c.want.Body, c.got.Body)
-		c.want = c.got
-
 	case c.major == 5 && c.method == http.MethodHead && c.way == "JSON" && c.uses("track"):
 		// AutoHandleHEAD reports the size of the body that it has dropped, but not through a wrapper outside Track.
 		if c.got.Logged[0].Size == 0 {

@@ -32,6 +32,7 @@ var stacks = []string{
 	"logger recovery session track gzip-large",
 	"answering-logger recovery stamp track stamp-for-good",
 	"logger recovery dump track translate",
+	"logger recovery track rewrite stamp-for-good",
 	"logger track recovery wrapped session",
 	"answering-logger gzip track recovery session wrapped",
 }

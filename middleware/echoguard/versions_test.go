@@ -136,11 +136,11 @@ func gzipLayer(minLength int) layer {
 
 // logLine is what echo's logger learns of a request.
 type logLine struct {
-	Status             int
-	Size               int64
-	Method, Route, Err string
-	Form               map[string][]string
-	Context            string
+	Status                   int
+	Size                     int64
+	Method, Path, Route, Err string
+	Form                     map[string][]string
+	Context                  string
 }
 
 func textOf(err error) string {
@@ -156,21 +156,24 @@ func loggerLayer(handleError bool, log func(logLine)) layer {
 	return layer{
 		middleware4.RequestLoggerWithConfig(middleware4.RequestLoggerConfig{
 			HandleError: handleError, LogStatus: true, LogResponseSize: true, LogMethod: true, LogRoutePath: true, LogError: true,
-			LogFormValues: form,
+			LogURIPath: true, LogFormValues: form,
 			LogValuesFunc: func(c echo4.Context, v middleware4.RequestLoggerValues) error {
-				log(logLine{v.Status, v.ResponseSize, v.Method, v.RoutePath, textOf(v.Error), v.FormValues, contextOf(c.Request())})
+				log(logLine{v.Status, v.ResponseSize, v.Method, v.URIPath, v.RoutePath, textOf(v.Error), v.FormValues, contextOf(c.Request())})
 				return nil
 			},
 		}),
 		middleware5.RequestLoggerWithConfig(middleware5.RequestLoggerConfig{
-			HandleError: handleError, LogStatus: true, LogResponseSize: true, LogMethod: true, LogRoutePath: true, LogFormValues: form,
+			HandleError: handleError, LogStatus: true, LogResponseSize: true, LogMethod: true, LogRoutePath: true,
+			LogURIPath: true, LogFormValues: form,
 			LogValuesFunc: func(c *echo5.Context, v middleware5.RequestLoggerValues) error {
-				log(logLine{v.Status, v.ResponseSize, v.Method, v.RoutePath, textOf(v.Error), v.FormValues, contextOf(c.Request())})
+				log(logLine{v.Status, v.ResponseSize, v.Method, v.URIPath, v.RoutePath, textOf(v.Error), v.FormValues, contextOf(c.Request())})
 				return nil
 			},
 		}),
 	}
 }
+
+var toVersion2 = map[string]string{"/orders/*": "/v2/$1"}
 
 // layersOfEcho are echo's other middlewares.
 var layersOfEcho = map[string]layer{
@@ -181,6 +184,8 @@ var layersOfEcho = map[string]layer{
 		middleware5.RecoverWithConfig(middleware5.RecoverConfig{DisablePrintStack: true}),
 	},
 	"timeout": {middleware4.ContextTimeout(time.Hour), middleware5.ContextTimeout(time.Hour)},
+	"rewrite": {middleware4.Rewrite(toVersion2), middleware5.Rewrite(toVersion2)},
+	"limit":   {middleware4.BodyLimit("10B"), middleware5.BodyLimit(10)},
 	"dump": {
 		middleware4.BodyDump(func(echo4.Context, []byte, []byte) {}),
 		middleware5.BodyDump(func(*echo5.Context, []byte, []byte, error) {}),

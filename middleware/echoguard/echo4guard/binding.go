@@ -1,7 +1,10 @@
 package echo4guard
 
 import (
+	"cmp"
+	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/labstack/echo/v4"
 
@@ -23,6 +26,17 @@ func bind(serve func(adapter.Context) error) echo.MiddlewareFunc {
 func (c binding) Writer() http.ResponseWriter       { return c.Response() }
 func (c binding) CurrentResponse() adapter.Response { return fieldsOf(c.Response()) }
 func (c binding) Next() error                       { return c.next(c.Context) }
+func (binding) NotFound() error                     { return echo.ErrNotFound }
+
+func (binding) ExceedsBodyLimit(err error) bool {
+	return errors.Is(err, echo.ErrStatusRequestEntityTooLarge)
+}
+
+func (c binding) Unrouted() bool {
+	r := c.Request()
+	router := cmp.Or(c.Echo().Routers()[r.Host], c.Echo().Router())
+	return !slices.ContainsFunc(router.Routes(), func(route *echo.Route) bool { return route.Method == r.Method && route.Path == c.Path() })
+}
 
 func (c binding) CopyParams(r *http.Request) {
 	for _, name := range c.ParamNames() {

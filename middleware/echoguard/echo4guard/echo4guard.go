@@ -26,14 +26,14 @@ import (
 // New returns a middleware that runs the handlers after it while it holds the lock that key names.
 // See [github.com/holdfast-go/holdfast/middleware/echoguard.New].
 func New(locks *guard.Guard, key httpguard.Key, opts ...httpguard.Option) echo.MiddlewareFunc {
-	return bind(adapter.Adapt(adapter.New, httpguard.New(locks, key, opts...)))
+	return bind(adapter.Adapt(adapter.New, httpguard.New(locks, adapter.OnRoutes(key), opts...)))
 }
 
 // Idempotent returns a middleware that runs the handlers after it at most once for each caller and
 // Idempotency-Key, and replays their response for keep. It answers their errors itself.
 // See [github.com/holdfast-go/holdfast/middleware/echoguard.Idempotent].
 func Idempotent(locks *guard.Guard, caller httpguard.Key, keep time.Duration, opts ...httpguard.Option) echo.MiddlewareFunc {
-	return bind(adapter.Adapt(adapter.Idempotent, httpguard.Idempotent(locks, caller, keep, opts...)))
+	return bind(adapter.Adapt(adapter.Idempotent, httpguard.Idempotent(locks, adapter.OnRoutes(caller), keep, opts...)))
 }
 
 // Track returns a middleware that makes a shutdown of locks wait for each request.

@@ -6,13 +6,7 @@
 // size and the hooks of the response that it sees, even while httpguard holds that back or replaces it.
 package adapter
 
-import (
-	"fmt"
-	"net/http"
-
-	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/middleware/httpguard"
-)
+import "net/http"
 
 // Context is echo's context of one request, together with the handlers after the middleware.
 type Context interface {
@@ -33,6 +27,16 @@ type Context interface {
 	// NewResponse returns a Response that writes to w.
 	NewResponse(w http.ResponseWriter) Response
 
+	// Unrouted reports whether the request has no route, or only the one that a group has for unknown paths.
+	// It may be slow.
+	Unrouted() bool
+
+	// NotFound returns echo's error for such a request.
+	NotFound() error
+
+	// ExceedsBodyLimit reports whether err is that of echo's BodyLimit.
+	ExceedsBodyLimit(err error) bool
+
 	// Next runs the handlers.
 	Next() error
 
@@ -42,15 +46,19 @@ type Context interface {
 
 // Response is an *echo.Response, with pointers to the fields that both versions have.
 type Response struct {
-	Self interface {
-		http.ResponseWriter
-		Before(hook func())
-		After(hook func())
-	}
+	Self      responseMethods
 	Writer    *http.ResponseWriter
 	Status    *int
 	Size      *int64
 	Committed *bool
+}
+
+type responseMethods interface {
+	http.ResponseWriter
+	http.Flusher
+	http.Hijacker
+	Before(hook func())
+	After(hook func())
 }
 
 // copyState takes the status, the size and whether the response is committed from another.
@@ -80,23 +88,5 @@ func Adapt(kind Kind, middleware func(http.Handler) http.Handler) func(Context) 
 		route.ServeHTTP(&x.client, x.request)
 		x.served = true
 		return x.err
-	}
-}
-
-// Key returns a key that passes the request's Context to f. pkg is the package whose middlewares make a C.
-func Key[C Context](pkg string, f func(c C) ([]string, error)) httpguard.Key {
-	misplaced := fmt.Errorf("%s: a Key needs a middleware of this package: %w", pkg, guard.ErrInvalid)
-	return func(r *http.Request) ([]string, error) {
-		x := exchangeOf(r)
-		if x == nil {
-			return nil, misplaced
-		}
-		c, sameVersion := x.echo.(C)
-		if !sameVersion {
-			return nil, misplaced
-		}
-		defer c.SetRequest(c.Request())
-		c.SetRequest(r) // If f parses the form, Idempotent and the handlers must find it.
-		return f(c)
 	}
 }

@@ -16,17 +16,19 @@ type exchange struct {
 	original *http.Request   // It is the request as the middleware found it.
 	request  *http.Request   // It is the copy that httpguard gets.
 	ctx      context.Context // It is the context that the handlers got.
+	ended    context.Context // It is a context that the handlers have ended and left in the request, or nil.
 
 	header  http.Header         // All writers of the response share it.
 	outer   Response            // The middlewares outside use it.
 	beneath http.ResponseWriter // It was the writer of outer when the middleware began.
 	inner   Response            // The handlers use it. It is zero if they have not run, or the key has skipped them.
+	lent    http.ResponseWriter // The handlers have found it in the Context. It is inner, or leads to that.
 	left    http.ResponseWriter // The handlers have left it in the Context.
 	handler handlerWriter
 	client  clientWriter
 	notes   httpadapter.Notes
 
-	err      error // The handlers have returned it.
+	err      error // The handlers have returned it, or OnRoutes in their place.
 	returned bool  // The handlers have returned without a panic.
 	answered bool  // Idempotent has answered err.
 	served   bool  // httpguard has returned without a panic.
@@ -54,11 +56,15 @@ func newExchange(kind Kind, c Context) *exchange {
 	x.request = r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x))
 	x.request.Pattern = c.Path() // It names the route in errors.
 	c.CopyParams(x.request)
+	x.watchBodyLimit()
 	return x
 }
 
 // runChain runs the handlers with the writer and the request that httpguard has made for them.
 func (x *exchange) runChain(w http.ResponseWriter, r *http.Request) {
+	if unrouted := x.err != nil; unrouted {
+		return
+	}
 	r.Pattern = x.original.Pattern
 	x.ctx = r.Context()
 	x.echo.SetRequest(r)
@@ -70,19 +76,14 @@ func (x *exchange) runChain(w http.ResponseWriter, r *http.Request) {
 	x.lendResponse(w)
 	defer x.restoreWriter()
 	x.err = x.echo.Next()
-	x.notes.Bypassed = *x.outer.Committed && !x.client.begun()
-	if x.err != nil {
-		x.noteError()
-	}
+	x.noteOutcome()
 	x.returned = true
 }
 
 // finish must be deferred. It leaves the Context as the middlewares outside would find it without this one. err
 // points to what the middleware returns.
 func (x *exchange) finish(err *error) {
-	if form := x.request.MultipartForm; form != nil { // The server removes the files of the request that it has made.
-		x.original.MultipartForm = form
-	}
+	x.takeRequestBack()
 	if x.returned && !x.served {
 		x.noteCut()
 	}

@@ -9,6 +9,19 @@ import (
 	"github.com/holdfast-go/holdfast/internal/httpadapter"
 )
 
+// noteOutcome tells httpguard what the response does not show of the handlers that have just returned.
+func (x *exchange) noteOutcome() {
+	x.notes.Bypassed = *x.outer.Committed && !x.client.begun()
+	x.notes.Expired = errors.Is(x.echo.Request().Context().Err(), context.DeadlineExceeded)
+	if x.err != nil {
+		x.noteError()
+	}
+	// Before echo 5.4.7 a Response takes a 1xx for the final status, and the real one becomes 200.
+	if *x.inner.Committed && informational(*x.inner.Status) {
+		x.notes.Failed = true
+	}
+}
+
 // noteError tells httpguard about the error that the handlers have returned. Only Idempotent answers it here,
 // because it stores nothing but what is written inside it.
 func (x *exchange) noteError() {

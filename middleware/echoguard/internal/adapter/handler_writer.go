@@ -72,8 +72,3 @@ func (w *handlerWriter) Push(target string, opts *http.PushOptions) error {
 	}
 	return http.ErrNotSupported
 }
-
-// informational reports whether a final status follows this one.
-func informational(status int) bool {
-	return status < http.StatusOK && status != http.StatusSwitchingProtocols
-}

@@ -7,8 +7,15 @@ func (x *exchange) lendResponse(guarded http.ResponseWriter) {
 	x.handler = handlerWriter{next: guarded, exchange: x}
 	x.inner = x.echo.NewResponse(&x.handler)
 	x.inner.copyState(x.outer)
+	if *x.inner.Status < 0 { // The adapter that programs have copied from earlier releases marks an unchosen status so.
+		*x.inner.Status = http.StatusOK
+	}
 	x.inner.Self.Before(x.handler.noteCommit)
-	x.echo.SetWriter(x.inner.Self)
+	x.lent = x.inner.Self
+	if x.wrappedOutside() {
+		x.lent = &hintsPast{x.inner.Self, x.inner}
+	}
+	x.echo.SetWriter(x.lent)
 }
 
 // restoreWriter runs before httpguard sends the response, so that the hooks outside find their own Response.
@@ -60,7 +67,7 @@ func (x *exchange) passWrappersOn() {
 		x.handler.next, *x.outer.Writer = *x.outer.Writer, under
 	}
 	*x.inner.Writer = x.client.outside
-	if around := x.left; around != http.ResponseWriter(x.inner.Self) {
+	if around := x.left; around != x.lent {
 		x.echo.SetWriter(around)
 	}
 }
