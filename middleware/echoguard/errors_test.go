@@ -23,7 +23,10 @@ import (
 const declinedOnce = `{"error":"card declined"}`
 
 // outsiders are middlewares of the router. Some put their own writer back into the Context when they return.
-var outsiders = []string{"", "gzip", "gzip-large", "dump", "wrapped", "track gzip", "track gzip-large", "gzip-large track", "track stamp gzip"}
+var outsiders = []string{
+	"", "gzip", "gzip-large", "dump", "wrapped",
+	"track gzip", "track gzip-large", "gzip-large track", "track stamp gzip", "gzip-large track swallow",
+}
 
 func TestAnErrorHandlerThatChecksNothingAnswersOnce(t *testing.T) {
 	onBoth(t, func(t *testing.T, v version) {

@@ -60,6 +60,8 @@ func layerCalled(locks *guard.Guard, name string) layer {
 		return idempotentLayer(locks, func(*http.Request) ([]string, error) { return nil, httpguard.ErrSkip })
 	case "translate":
 		return custom(translate)
+	case "swallow":
+		return custom(func(_ echoContext, next func() error) error { next(); return nil })
 	case "session":
 		return custom(saveSession)
 	case "stamp":
