@@ -141,7 +141,10 @@ func readable(body []byte) string {
 func TestARequestThatMeetsNoFaultGetsTheSameAnswerAsWithoutHoldfast(t *testing.T) {
 	onBoth(t, func(t *testing.T, v version) {
 		for protocol, http2 := range protocols {
-			for _, stack := range stacks {
+			for i, stack := range stacks {
+				if testing.Short() && http2 && i > 0 { // The first is that of the manual.
+					break
+				}
 				t.Run(protocol+"/"+stack, func(t *testing.T) { compareStack(t, v, stack, http2) })
 			}
 		}

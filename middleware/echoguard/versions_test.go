@@ -183,7 +183,7 @@ var layersOfEcho = map[string]layer{
 		middleware4.RecoverWithConfig(middleware4.RecoverConfig{DisablePrintStack: true}),
 		middleware5.RecoverWithConfig(middleware5.RecoverConfig{DisablePrintStack: true}),
 	},
-	"timeout": {middleware4.ContextTimeout(time.Hour), middleware5.ContextTimeout(time.Hour)},
+	"timeout": {middleware4.ContextTimeout(time.Minute), middleware5.ContextTimeout(time.Minute)},
 	"rewrite": {middleware4.Rewrite(toVersion2), middleware5.Rewrite(toVersion2)},
 	"limit":   {middleware4.BodyLimit("10B"), middleware5.BodyLimit(10)},
 	"dump": {
