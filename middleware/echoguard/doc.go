@@ -13,10 +13,13 @@
 // # Order of middlewares
 //
 // From the outside in: tracing and the logger, Gzip, Track, Recover, ContextTimeout, authentication, Idempotent, New,
-// the handler. Gzip delays the status, so inside Track it could hide that a shutdown has cut a handler short. Inside New
-// or Idempotent, echo.WrapMiddleware can hide that too, or that a deadline has.
+// the handler. Other orders can hide that a shutdown or a deadline has cut a handler short:
 //
-// On a group, New and Idempotent also see the unknown paths. If the key needs a parameter that those lack, they get 404.
+//   - Gzip inside Track delays the status.
+//   - echo.WrapMiddleware inside New or Idempotent makes an implicit 200 look like the handler's choice.
+//   - A deadline that is set inside them counts only if its middleware leaves it in the request, as ContextTimeout does.
+//
+// On a group, New and Idempotent also run for unknown paths. Such a request gets 404 if it lacks a parameter of the key.
 //
 // # Errors
 //
@@ -48,6 +51,6 @@
 //   - If a handler answers twice behind a Gzip with MinLength, the first status counts and not the last.
 //   - With AutoHandleHEAD and a wrapper outside Track, the logger shows the size 0 for a HEAD request.
 //   - What a handler writes to the writer under its Response passes through the hooks and wrappers outside.
-//   - Before echo 5.4.7 a Response takes a 1xx, such as one that Proxy forwards, for the final status. The client then
-//     gets 200 as without these middlewares, but repeats under Idempotent get 500.
+//   - In echo 4, and in echo 5 before 5.4.7, a Response takes a 1xx for the final status, for example one that Proxy
+//     forwards. The client then gets 200 as without these middlewares, but repeats under Idempotent get 500.
 package echoguard

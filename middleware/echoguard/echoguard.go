@@ -25,7 +25,7 @@ func New(locks *guard.Guard, key httpguard.Key, opts ...httpguard.Option) echo.M
 // [httpguard.Idempotent].
 //
 // If the handlers return an error, Idempotent calls the router's HTTPErrorHandler and stores its answer. It then
-// returns the error for the middlewares outside, which can log it but no longer change the answer. So translate
+// returns the error for the middlewares outside, which can log it but cannot change the answer. So translate
 // errors in the HTTPErrorHandler, or in a middleware after Idempotent. echo calls the HTTPErrorHandler again, with
 // a response that is committed and drops what is written to it.
 //

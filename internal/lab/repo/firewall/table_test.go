@@ -70,7 +70,7 @@ var table = []row{
 	{"middleware/httpguard", "guard fence retry internal/httpadapter internal/scope", "an HTTP service must not build gRPC"},
 	{"middleware/ginguard", "guard middleware/httpguard internal/httpadapter github.com/gin-gonic/gin", "the rules stay in httpguard; a release freezes the internal names that it uses"},
 	{"middleware/echoguard", "guard middleware/httpguard middleware/echoguard/internal/adapter github.com/labstack/echo/v5", "a service on echo 5 must not build echo 4"},
-	{"middleware/echoguard/echo4guard", "guard middleware/httpguard middleware/echoguard/internal/adapter github.com/labstack/echo/v4", "nor one on echo 4 echo 5"},
+	{"middleware/echoguard/echo4guard", "guard middleware/httpguard middleware/echoguard/internal/adapter github.com/labstack/echo/v4", "a service on echo 4 must not build echo 5"},
 	{"middleware/echoguard/internal/adapter", "guard middleware/httpguard internal/httpadapter", "see ginguard"},
 	{"middleware/lockpage", "guard guard/job fence internal/runs internal/scope github.com/robfig/cron/v3 internal/untraced", "see httpguard"},
 	{"middleware/grpcguard", "guard fence internal/scope" + gRPC, ""},

@@ -28,7 +28,8 @@ type exchange struct {
 	client  clientWriter
 	notes   httpadapter.Notes
 
-	err      error // The handlers have returned it, or OnRoutes in their place.
+	err      error // The middleware returns it. It is the handlers' error, or echo's 404.
+	unrouted bool  // The request has no route and no key, so the handlers must not run.
 	returned bool  // The handlers have returned without a panic.
 	answered bool  // Idempotent has answered err.
 	served   bool  // httpguard has returned without a panic.
@@ -62,7 +63,8 @@ func newExchange(kind Kind, c Context) *exchange {
 
 // runChain runs the handlers with the writer and the request that httpguard has made for them.
 func (x *exchange) runChain(w http.ResponseWriter, r *http.Request) {
-	if unrouted := x.err != nil; unrouted {
+	if x.unrouted {
+		x.err = x.echo.NotFound()
 		return
 	}
 	r.Pattern = x.original.Pattern

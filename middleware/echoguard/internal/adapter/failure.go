@@ -16,7 +16,7 @@ func (x *exchange) noteOutcome() {
 	if x.err != nil {
 		x.noteError()
 	}
-	// Before echo 5.4.7 a Response takes a 1xx for the final status, and the real one becomes 200.
+	// In echo 4, and in echo 5 before 5.4.7, a Response takes a 1xx for the final status, and the real one becomes 200.
 	if *x.inner.Committed && informational(*x.inner.Status) {
 		x.notes.Failed = true
 	}

@@ -40,7 +40,7 @@ func OnRoutes(key httpguard.Key) httpguard.Key {
 			return parts, err
 		}
 		if x := exchangeOf(r); x.echo.Unrouted() {
-			x.err = x.echo.NotFound()
+			x.unrouted = true
 			return nil, httpguard.ErrSkip
 		}
 		return nil, err
