@@ -1,6 +1,7 @@
 package mysqlstore
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -33,6 +34,11 @@ var (
 	errReadOnly   = errors.New("the server is read-only, as a replica is; connect to the primary")
 )
 
+// unsentError reports that an attempt got no connection.
+type unsentError struct{ error }
+
+func (e unsentError) Unwrap() error { return e.error }
+
 // matches also examines the errors that err wraps, since a connector may add a text of its own.
 func matches(text *regexp.Regexp, err error) bool {
 	for ; err != nil; err = errors.Unwrap(err) {
@@ -63,6 +69,8 @@ func (p *pool) classify(verb string, err error) error {
 		return p.refusal(err)
 	case matches(blocked, err):
 		return fmt.Errorf("a backup or a transaction has locked the table holdfast or a row of it: %w", err)
+	case errors.As(err, new(unsentError)), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		return err // The idle connections may be new. After a silent statement, sendOn has dropped the old ones.
 	}
 	p.dropIdle()
 	if errors.Is(err, errAutocommit) {

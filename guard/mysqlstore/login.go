@@ -8,6 +8,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 )
 
 var errCertificate = errors.New("the server is up but closes each login, as it does when it rejects the TLS client certificate")
@@ -23,7 +25,7 @@ func (e connectorError) Unwrap() error { return e.error }
 // With TLS 1.3 a server rejects a client certificate after the handshake, and the driver then only logs
 // the alert. Its error is the same as for a proxy without backends. Such a proxy sends no greeting.
 func (p *pool) connect(ctx context.Context) (*sql.Conn, error) {
-	conn, err := p.db.Conn(ctx)
+	conn, err := safesql.Conn(ctx, p.db)
 	if p.connector && matches(untrusted, err) && !matches(noTLS, err) {
 		return nil, connectorError{err}
 	}
@@ -36,7 +38,7 @@ func (p *pool) connect(ctx context.Context) (*sql.Conn, error) {
 		return nil, fmt.Errorf("the connection was closed during the login; the server is not ready, or rejects a TLS client certificate: %w", err)
 	}
 	for range 2 {
-		if conn, err = p.db.Conn(ctx); !closedLogin(err) {
+		if conn, err = safesql.Conn(ctx, p.db); !closedLogin(err) {
 			return conn, err
 		}
 	}

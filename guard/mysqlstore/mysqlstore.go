@@ -42,13 +42,6 @@ var builtInTLS = []string{"0", "1", "false", "true", "skip-verify", "preferred"}
 // The Store opens up to 16 connections of its own, and 16 more while those do not answer.
 // It takes no *sql.DB, because the transactions of
 // the work could take all connections of a shared one, and keep a lock from being renewed.
-//
-// If the connections break and opening a new one takes more than a second, the Store also discards those that it
-// has just opened. The process can then lose its locks. A few locks are enough for that at a TTL of 3 s, and a
-// hundred at a TTL of 30 s.
-//
-// A read such as guard.Load or guard.Holder stops connecting when its context ends, so reads whose deadlines are
-// shorter than the time to connect fail until another call has opened a connection.
 func Open(driver, dsn string) (*Store, error) {
 	db, err := safesql.Open(driver, dsn, limitLockWaits)
 	address := dsnAddress.FindStringSubmatch(dsn)

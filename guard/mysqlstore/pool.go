@@ -6,11 +6,13 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
@@ -58,10 +60,10 @@ func (p *pool) dropIdle() {
 	p.db.SetMaxIdleConns(connections)
 }
 
-// widen leaves room to replace every connection, since a dead one stays in use until its deadline.
+// widen leaves room to replace the connections, since a dead one stays in use until its deadline.
 func (p *pool) widen() {
 	p.narrowed.Store(false)
-	p.db.SetMaxOpenConns(2 * connections)
+	p.db.SetMaxOpenConns(2*connections - safesql.SpareDials)
 	p.db.SetMaxIdleConns(connections)
 }
 
@@ -86,7 +88,7 @@ func (p *pool) run(ctx context.Context, verb string, statement func(context.Cont
 	err := storekit.Await(ctx, func() error {
 		leave := sync.OnceFunc(func() { <-p.running })
 		defer leave()
-		defer time.AfterFunc(time.Second, func() { p.dropIdle(); leave() }).Stop()
+		defer time.AfterFunc(time.Second, leave).Stop()
 		err := p.send(ctx, statement)
 		for tries := 1; matches(full, err); tries++ { // The statement has not run.
 			if !p.narrow() || tries == connections {
@@ -107,16 +109,9 @@ func (p *pool) send(ctx context.Context, statement func(context.Context, *sql.Co
 	for tries := 1; ; tries++ {
 		conn, err := p.connect(ctx)
 		if err != nil {
-			return err
+			return unsentError{err}
 		}
-		sent, cancel := context.WithTimeout(p.life, storekit.CallLimit)
-		err = statement(sent, conn)
-		if matches(refused, err) || matches(denied, err) || matches(noColumn, err) {
-			// A session keeps the expired password and the database-wide rights that it had at its login.
-			_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // This closes it.
-		}
-		_ = conn.Close()
-		cancel()
+		err = p.sendOn(conn, statement)
 		if !errors.Is(err, driver.ErrBadConn) || tries == 3 {
 			return err
 		}
@@ -124,6 +119,23 @@ func (p *pool) send(ctx context.Context, statement func(context.Context, *sql.Co
 			p.dropIdle()
 		}
 	}
+}
+
+// sendOn runs a statement and gives its connection back. Silence counts from here, since the time of a slow
+// login says nothing about the idle connections, which may have just been opened.
+func (p *pool) sendOn(conn *sql.Conn, statement func(context.Context, *sql.Conn) error) error {
+	ctx, cancel := context.WithTimeout(p.life, storekit.CallLimit)
+	defer cancel()
+	silence := time.AfterFunc(time.Second, p.dropIdle)
+	err := statement(ctx, conn)
+	silence.Stop()
+	// A session keeps the expired password and the database-wide rights that it had at its login.
+	needsLogin := matches(refused, err) || matches(denied, err) || matches(noColumn, err)
+	if needsLogin || ctx.Err() != nil {
+		_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // This closes it.
+	}
+	_ = conn.Close()
+	return err
 }
 
 // query never calls each after it has returned, although the statement may still be running.
@@ -140,6 +152,9 @@ func (p *pool) query(ctx context.Context, query string, each func(*sql.Rows) err
 	}
 	return p.run(ctx, "SELECT", func(ctx context.Context, conn *sql.Conn) error {
 		rows, err := conn.QueryContext(ctx, query)
+		if matches(hungUp, err) { // The driver cannot know that this statement may be sent again.
+			return fmt.Errorf("%w (%w)", err, driver.ErrBadConn)
+		}
 		if err != nil {
 			return err
 		}

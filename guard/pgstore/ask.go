@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"errors"
 	"fmt"
 	"time"
 
@@ -53,10 +54,19 @@ type binder func() (args []any, answers [][]any)
 // query sends a statement. It returns when ctx ends, or when its connection turns out to be dead.
 func (s *Store) query(ctx context.Context, query string, bind binder) error {
 	db := s.pool.now.Load()
+	err := s.queryOn(ctx, db, query, bind)
+	_, unsent := errors.AsType[*connectError](err)
+	if current := s.pool.now.Load(); unsent && current != db { // The replacement has ended its dial.
+		return s.queryOn(ctx, current, query, bind)
+	}
+	return err
+}
+
+func (s *Store) queryOn(ctx context.Context, db *sql.DB, query string, bind binder) error {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	doubt := time.AfterFunc(doubtAfter, func() {
-		if s.pool.dead(db) {
+		if s.pool.dead(ctx, db) {
 			giveUp(errDead)
 		}
 	})

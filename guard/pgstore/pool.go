@@ -4,10 +4,10 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
@@ -16,6 +16,9 @@ const (
 	connections = 8
 	redialAfter = 100 * time.Millisecond // the pause after a new connection has failed
 	doubtAfter  = time.Second            // a statement without an answer is reason enough to look at the connections
+
+	// recheckAfter is the pause of a check that has found no server.
+	recheckAfter = time.Second
 )
 
 var errDead = errors.New("its connection is dead")
@@ -31,12 +34,12 @@ type pool struct {
 	open    context.Context           // until close
 	end     context.CancelFunc
 
-	mu    sync.Mutex
-	tried time.Time // when others were last tried
+	checking chan struct{} // It has one element during a check, and protects reached.
+	reached  time.Time     // when a check last reached the server over a new connection
 }
 
 func newPool(open func() (*sql.DB, error)) (*pool, error) {
-	p := &pool{connect: func() (*sql.DB, error) {
+	p := &pool{checking: make(chan struct{}, 1), connect: func() (*sql.DB, error) {
 		db, err := open()
 		if err != nil {
 			return nil, err
@@ -58,8 +61,8 @@ func newPool(open func() (*sql.DB, error)) (*pool, error) {
 func (p *pool) close() error {
 	p.end()
 	p.kept.Swap(nil).release()
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	p.checking <- struct{}{}
+	defer func() { <-p.checking }()
 	return p.now.Load().Close()
 }
 
@@ -67,30 +70,61 @@ func (p *pool) close() error {
 func (p *pool) backOff() { p.redial.Store(new(time.Now().Add(redialAfter))) }
 
 // dead reports whether db has been replaced, which it does if db is silent and new connections are
-// not. A server that is slow must not get ever more of them, so it tries that every 10 s at most.
+// not. A server that is slow must not get ever more of them, so it gets one every 10 s at most.
 // A statement that succeeds meanwhile shows that the link is only slow.
-func (p *pool) dead(db *sql.DB) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+//
+// ctx is that of the statement without an answer. While it lasts, the check waits for a server.
+func (p *pool) dead(ctx context.Context, db *sql.DB) bool {
+	if !p.beginCheck(ctx) {
+		return false
+	}
+	defer func() { <-p.checking }()
 	if p.now.Load() != db {
 		return true
 	}
 	served := p.served.Load()
-	if time.Since(p.tried) < storekit.CallLimit || p.answers(db, time.Second) || p.served.Load() != served {
+	onlySlow := func() bool { return p.served.Load() != served }
+	if time.Since(p.reached) < storekit.CallLimit || p.answers(db, time.Second) || onlySlow() {
 		return false
 	}
-	p.tried = time.Now()
 	other, err := p.connect()
 	if err != nil {
 		return false
 	}
-	if !p.answers(other, storekit.CallLimit/2) || p.served.Load() != served {
-		go other.Close() // here and below: a dead connection takes its time
+	for !p.answers(other, safesql.ConnectLimit) { // A failover may be under way.
+		select {
+		case <-time.After(recheckAfter):
+		case <-p.open.Done():
+		}
+		if ctx.Err() != nil || p.open.Err() != nil || onlySlow() {
+			go other.Close() // here and below: a dead connection takes its time
+			return false
+		}
+	}
+	p.reached = time.Now()
+	if onlySlow() {
+		go other.Close()
 		return false
 	}
 	p.now.Store(other)
 	go db.Close()
 	return true
+}
+
+// beginCheck waits for another statement's check, unless ctx ends first. If none is running it succeeds
+// even after ctx has ended, since a process may have only impatient callers.
+func (p *pool) beginCheck(ctx context.Context) bool {
+	select {
+	case p.checking <- struct{}{}:
+		return true
+	default:
+	}
+	select {
+	case p.checking <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // answers does not rely on the driver to return in time: lib/pq goes on waiting for a server that is silent.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"database/sql"
 	"time"
+
+	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 )
 
 // pingAfter is the time since a connection's last checkout after which pgx pings it at the next one.
@@ -35,7 +37,7 @@ func (p *pool) checkOut(ctx context.Context, db *sql.DB) (conn *sql.Conn, wasIdl
 	if at := p.redial.Load(); at != nil && !wasIdle {
 		time.Sleep(time.Until(*at))
 	}
-	conn, err = db.Conn(ctx)
+	conn, err = safesql.Conn(ctx, db)
 	return conn, wasIdle, err
 }
 

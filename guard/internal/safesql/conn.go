@@ -53,8 +53,12 @@ func (c *conn) ResetSession(ctx context.Context) (err error) {
 	return err
 }
 
+// Ping keeps an ended context from the driver, which would close a connection that has just been opened.
 func (c *conn) Ping(ctx context.Context) (err error) {
 	defer c.recover(&err)
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	if p, ok := c.inner.(driver.Pinger); ok {
 		return p.Ping(ctx)
 	}
@@ -77,10 +81,7 @@ func (c *conn) ExecContext(ctx context.Context, query string, args []driver.Name
 	return nil, driver.ErrSkip
 }
 
-// setUp has a time limit of its own, since database/sql also connects without a deadline.
 func (c *conn) setUp(ctx context.Context, statement string) error {
-	ctx, cancel := storekit.Limit(ctx)
-	defer cancel()
 	if _, err := c.ExecContext(ctx, statement, nil); !errors.Is(err, driver.ErrSkip) {
 		return err
 	}

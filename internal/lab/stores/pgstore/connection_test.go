@@ -91,6 +91,21 @@ func TestClosedConnectionsAreNoError(t *testing.T) {
 	}
 }
 
+func TestClosedConnectionsFailNoRead(t *testing.T) {
+	for _, driver := range drivers {
+		t.Run(driver, func(t *testing.T) {
+			dsn := start(t)
+			s := newStore(t, driver, dsn)
+			for _, pid := range connectAll(t, dsn, s) {
+				_, err := open(t, dsn).Exec("SELECT pg_terminate_backend($1, 60000)", pid)
+				require.NoError(t, err)
+			}
+			_, _, err := s.Inspect(t.Context(), "x")
+			require.NoError(t, err)
+		})
+	}
+}
+
 // database/sql would send it again, and the second one would find no lease.
 func TestAReleaseWhoseAnswerIsLostLooksLikeNoLostLock(t *testing.T) {
 	dsn := start(t)

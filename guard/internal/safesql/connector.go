@@ -1,0 +1,151 @@
+package safesql
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+)
+
+const (
+	// ConnectLimit is how long it may take to open a connection. It lets a driver spend 10 s on a host that
+	// is down before it tries the next.
+	ConnectLimit = 12 * time.Second
+
+	// SpareDials is how many dials a database makes beyond its limit of open connections.
+	SpareDials = 1
+
+	// overdueAfter is longer than an ordinary login, also after 2 s on a host that is down. It is also how
+	// long a spare dial lasts, and so how soon a server is found that has come back.
+	overdueAfter = 3 * time.Second
+)
+
+// Neither is a context's error, which would pass for the end of the caller's own.
+var (
+	errNoConnection = fmt.Errorf("no connection within %v", ConnectLimit)
+	errClosed       = errors.New("the database was closed while it was connecting")
+)
+
+// connector takes its connections from an ordinary database, which is the only way to reach the driver
+// that is registered under a name. [sql.DB.Driver] may return the driver inside the user's wrapper,
+// whose settings, such as a schema, would then be lost.
+//
+// That database has no limit and keeps no idle connection. So it calls the driver only to connect and
+// to close, on the goroutine that asks for it, and a panic there costs it nothing.
+type connector struct {
+	plain  *sql.DB
+	setup  []string
+	spares chan struct{} // It has one element for each spare dial.
+	closed chan struct{}
+}
+
+func newConnector(plain *sql.DB, setup []string) connector {
+	return connector{plain, setup, make(chan struct{}, SpareDials), make(chan struct{})}
+}
+
+func (c connector) Driver() driver.Driver { return c.plain.Driver() }
+
+// Close is called once, by [sql.DB.Close].
+func (c connector) Close() error {
+	close(c.closed)
+	return storekit.Call(panicked, c.plain.Close)
+}
+
+// dialed is the outcome of a dial.
+type dialed struct {
+	conn *conn
+	err  error
+}
+
+// Connect ends after [ConnectLimit], and not with ctx. Otherwise callers with short deadlines would never
+// get a connection that is slow to open. And database/sql dials for queued statements without any deadline,
+// one at a time, so a dial that hangs would block them all.
+//
+// The driver runs on a goroutine of its own, because lib/pq ignores its context during the login.
+func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ConnectLimit)
+	defer cancel()
+	outcomes := make(chan dialed)
+	go func() { offer(ctx, outcomes, c.dial(ctx)) }()
+	overdue := time.AfterFunc(overdueAfter, func() { c.dialSpares(ctx, outcomes) })
+	defer overdue.Stop()
+
+	select {
+	case first := <-outcomes:
+		if first.err == nil {
+			return first.conn, nil
+		}
+		if ctx.Err() == nil {
+			return nil, first.err
+		}
+	case <-c.closed:
+		return nil, errClosed
+	case <-ctx.Done():
+	}
+	return nil, errNoConnection
+}
+
+// dialSpares races an overdue dial until ctx ends. That dial may be a slow login, which must go on. But it may
+// also lead to a machine that is off, and then it would keep its place in the pool long after a failover.
+//
+// All overdue dials take turns, so a server that is only slow gets one more login at a time. The error of
+// a spare dial is dropped, since the original may still succeed.
+func (c connector) dialSpares(ctx context.Context, outcomes chan<- dialed) {
+	for ctx.Err() == nil {
+		select {
+		case c.spares <- struct{}{}:
+		case <-ctx.Done():
+			return
+		}
+		turn, cancel := context.WithTimeout(ctx, overdueAfter)
+		go func() {
+			if spare := c.dial(turn); spare.err == nil {
+				offer(ctx, outcomes, spare)
+			}
+		}()
+		<-turn.Done() // A success ends ctx, and so the turn.
+		cancel()
+		<-c.spares
+	}
+}
+
+// offer passes an outcome to Connect, or closes its connection if Connect has returned.
+func offer(ctx context.Context, outcomes chan<- dialed, outcome dialed) {
+	select {
+	case outcomes <- outcome:
+	case <-ctx.Done():
+		if outcome.err == nil {
+			_ = outcome.conn.Close()
+		}
+	}
+}
+
+func (c connector) dial(ctx context.Context) (outcome dialed) {
+	defer storekit.Recover(panicked, &outcome.err)
+	lent, err := c.plain.Conn(ctx)
+	if err != nil {
+		return dialed{err: err}
+	}
+	safe := &conn{lent: lent}
+	// The driver's connection is used beyond Raw. That is safe only because nothing else has lent,
+	// and database/sql does not touch a connection while it is checked out.
+	err = lent.Raw(func(inner any) error {
+		safe.inner = inner.(driver.Conn)
+		return nil
+	})
+	if err != nil {
+		return dialed{err: err}
+	}
+	for _, statement := range c.setup {
+		err := safe.setUp(ctx, statement)
+		if err != nil && (ctx.Err() != nil || errors.Is(err, driver.ErrBadConn) || !safe.IsValid()) {
+			_ = safe.Close()
+			return dialed{err: fmt.Errorf("setting up a connection: %w", err)}
+		}
+	}
+	return dialed{conn: safe}
+}
