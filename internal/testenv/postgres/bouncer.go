@@ -34,6 +34,7 @@ listen_port = %[3]d
 unix_socket_dir =
 auth_type = %[5]s
 pool_mode = transaction
+max_client_conn = 2000
 ignore_startup_parameters = extra_float_digits
 `, u.Hostname(), u.Port(), s.Port, login, auth), 0o644)
 	}

@@ -1,0 +1,103 @@
+package network_test
+
+import (
+	"bufio"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
+)
+
+// network is the links between the clients of one cell and their server.
+type network struct {
+	t       *testing.T
+	clients [][]*link.Link // Each client has one link for each host.
+
+	mu       sync.Mutex
+	accepted int           // the number of connections so far
+	stale    int           // Connections before this number end when their client uses them.
+	login    time.Duration // A new connection passes nothing for this long.
+}
+
+// to returns the addresses of new links to the server.
+func (n *network) to(server string, hosts int) (addresses []string) {
+	links := make([]*link.Link, hosts)
+	for i := range links {
+		links[i] = link.StartWith(n.t, server, n.accept)
+		addresses = append(addresses, links[i].Addr())
+	}
+	n.clients = append(n.clients, links)
+	return addresses
+}
+
+// accept is the [link.Protocol] of all links.
+func (n *network) accept(c *link.Conn) link.Step {
+	n.mu.Lock()
+	number, login := n.accepted, n.login
+	n.accepted++
+	n.mu.Unlock()
+	select {
+	case <-time.After(login):
+	case <-n.t.Context().Done():
+	}
+	return func(d link.Direction, r *bufio.Reader) error {
+		if _, err := r.Peek(1); err != nil {
+			return err
+		}
+		if !n.isStale(number) {
+			return c.Forward(d, r)
+		}
+		if d == link.ToServer {
+			c.HangUp()
+		}
+		_, err := r.Discard(r.Buffered())
+		return err
+	}
+}
+
+func (n *network) isStale(number int) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return number < n.stale
+}
+
+func (n *network) each(change func(*link.Link)) {
+	for _, links := range n.clients {
+		for _, l := range links {
+			change(l)
+		}
+	}
+}
+
+// after makes a change later. The cell does not end before it.
+func (n *network) after(d time.Duration, change func()) {
+	done := make(chan struct{})
+	time.AfterFunc(d, func() {
+		defer close(done)
+		change()
+	})
+	n.t.Cleanup(func() { <-done })
+}
+
+// drop silences the present connections, as a gateway does that has lost its table.
+func (n *network) drop() { n.each((*link.Link).Forget) }
+
+// closeOnUse is drop with a gateway that ends a connection which it does not know.
+func (n *network) closeOnUse() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.stale = n.accepted
+}
+
+// delayLogins applies to the connections that are opened from now on.
+func (n *network) delayLogins(d time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.login = d
+}
+
+func (n *network) refuseFor(d time.Duration) {
+	n.each((*link.Link).Refuse)
+	n.after(d, func() { n.each((*link.Link).Pass) })
+}

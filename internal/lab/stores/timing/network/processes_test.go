@@ -1,0 +1,166 @@
+package network_test
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/link"
+)
+
+// observeFor is longer than the default TTL, so a lease that lasts has been renewed since the trouble began.
+const observeFor = 33 * time.Second
+
+// observer is called when the trouble has begun. For a holder, figure is the least time that a lease had
+// left. For the others it is the time until their call succeeded.
+type observer func() (figure time.Duration, err error)
+
+// processes are what runs in each cell. prepare is called while the network is in order.
+var processes = []struct {
+	name    string
+	prepare func(*client) observer
+}{
+	{"1 lease", func(c *client) observer { return c.hold(1) }},
+	{"1 lease of a busy process", (*client).holdWhileBusy},
+	{"waiter", (*client).wait},
+	{"new call", (*client).call},
+	{"short reads", (*client).read},
+	{"100 leases", func(c *client) observer { return c.hold(100) }}, // It is last, since it takes the longest to prepare.
+}
+
+// client is a process with the default options.
+type client struct {
+	t      *testing.T
+	server server
+	guard  *guard.Guard
+	id     string // It keeps the names apart from those of other clients.
+}
+
+func newClient(t *testing.T, s server, n *network) *client {
+	g, err := guard.New(s.open(t, n))
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		_ = g.Close(ctx) // The cell has its verdict, so it need not wait for the releases.
+	})
+	return &client{t, s, g, rand.Text()[:8]}
+}
+
+// fillPools leaves each client with many idle connections, as a burst of calls does.
+func fillPools(t *testing.T, n *network, clients []*client) {
+	n.each(func(l *link.Link) { l.Delay(25*time.Millisecond, 25*time.Millisecond) })
+	defer n.each((*link.Link).Pass)
+	for _, c := range clients {
+		var burst sync.WaitGroup
+		for i := range 16 {
+			burst.Go(func() {
+				_, _, err := guard.Holder(t.Context(), c.name("burst", i))
+				assert.NoError(t, err)
+			})
+		}
+		burst.Wait()
+	}
+}
+
+func (c *client) name(kind string, number int) guard.Name {
+	return c.guard.Name(c.id, kind, fmt.Sprint(number))
+}
+
+func nothing(context.Context) error { return nil }
+
+// hold takes locks that have to stay.
+func (c *client) hold(count int) observer {
+	locks, errs := make([]*guard.Lock, count), make([]error, count)
+	var all sync.WaitGroup
+	for i := range locks {
+		all.Go(func() { locks[i], errs[i] = guard.Acquire(c.t.Context(), c.name("held", i)) })
+	}
+	all.Wait()
+	require.NoError(c.t, errors.Join(errs...))
+
+	return func() (time.Duration, error) {
+		least := time.Hour
+		for end := time.Now().Add(observeFor); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+			for _, l := range locks {
+				if err := context.Cause(l.Context()); err != nil {
+					return 0, err
+				}
+				least = min(least, time.Until(l.Until()))
+			}
+		}
+		return least, nil
+	}
+}
+
+// holdWhileBusy also makes ten calls a second, which wait as long as a route does. They compete with the
+// renewals for connections. Those that meet the trouble may fail, but one afterwards has to succeed.
+func (c *client) holdWhileBusy() observer {
+	observe := c.hold(1)
+	return func() (time.Duration, error) {
+		var calls sync.WaitGroup
+		calls.Go(func() {
+			for i := range 200 {
+				calls.Go(func() { _ = guard.Do(c.t.Context(), c.name("busy", i).Wait(5*time.Second), nothing) })
+				time.Sleep(100 * time.Millisecond)
+			}
+		})
+		least, err := observe()
+		calls.Wait()
+		return least, errors.Join(err, guard.Do(c.t.Context(), c.name("afterwards", 0), nothing))
+	}
+}
+
+// wait queues behind a holder whose network stays in order, and who leaves when the trouble begins.
+func (c *client) wait() observer {
+	holder := newClient(c.t, c.server, &network{t: c.t})
+	holder.id = c.id
+	held, err := guard.Acquire(c.t.Context(), holder.name("contended", 0))
+	require.NoError(c.t, err)
+	done := make(chan error, 1)
+	go func() { done <- guard.Do(c.t.Context(), c.name("contended", 0), nothing) }()
+
+	return func() (time.Duration, error) {
+		began := time.Now()
+		_ = held.Release() // In a restart this may fail, and the Guard then tries again.
+		select {
+		case err := <-done:
+			return time.Since(began), err
+		case <-time.After(2 * observeFor):
+			return time.Since(began), errors.New("it is still waiting")
+		}
+	}
+}
+
+// call asks for a free lock, without a limit of its own.
+func (c *client) call() observer {
+	return func() (time.Duration, error) {
+		began := time.Now()
+		err := guard.Do(c.t.Context(), c.name("free", 0), nothing)
+		return time.Since(began), err
+	}
+}
+
+// read repeats a read whose deadline is shorter than a slow login, until one succeeds.
+func (c *client) read() observer {
+	return func() (time.Duration, error) {
+		began := time.Now()
+		for {
+			ctx, cancel := context.WithTimeout(c.t.Context(), 500*time.Millisecond)
+			_, _, err := guard.Holder(ctx, c.name("free", 0))
+			cancel()
+			if err == nil || time.Since(began) > observeFor {
+				return time.Since(began), err
+			}
+			time.Sleep(500 * time.Millisecond)
+		}
+	}
+}
