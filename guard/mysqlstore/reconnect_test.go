@@ -32,7 +32,7 @@ func (g *gateway) Connect(ctx context.Context) (driver.Conn, error) {
 	time.Sleep(time.Microsecond) // A dial that was cancelled at this instant ends first.
 	g.atOnce.Store(max(g.atOnce.Load(), g.dialing.Add(1)+g.open.Load()))
 	select {
-	case <-time.After(login):
+	case <-time.After(max(login, time.Microsecond)): // Timers that are due at once crash the race detector in a bubble.
 		g.dialing.Add(-1)
 	case <-ctx.Done():
 		g.dialing.Add(-1)

@@ -17,7 +17,7 @@ const (
 	redialAfter = 100 * time.Millisecond // the pause after a new connection has failed
 	doubtAfter  = time.Second            // a statement without an answer is reason enough to look at the connections
 
-	// recheckAfter is the pause of a check that has found no server.
+	// recheckAfter is how often a check dials while it finds no server.
 	recheckAfter = time.Second
 )
 
@@ -91,11 +91,7 @@ func (p *pool) dead(ctx context.Context, db *sql.DB) bool {
 	if err != nil {
 		return false
 	}
-	for !p.answers(other, safesql.ConnectLimit) { // A failover may be under way.
-		select {
-		case <-time.After(recheckAfter):
-		case <-p.open.Done():
-		}
+	for !p.reaches(other) { // A failover may be under way.
 		if ctx.Err() != nil || p.open.Err() != nil || onlySlow() {
 			go other.Close() // here and below: a dead connection takes its time
 			return false
@@ -109,6 +105,17 @@ func (p *pool) dead(ctx context.Context, db *sql.DB) bool {
 	p.now.Store(other)
 	go db.Close()
 	return true
+}
+
+// reaches reports whether the server answers on a new connection of db. A failure takes at least recheckAfter.
+func (p *pool) reaches(db *sql.DB) bool {
+	pause, cancel := context.WithTimeout(p.open, recheckAfter)
+	defer cancel()
+	if p.answers(db, safesql.ConnectLimit) {
+		return true
+	}
+	<-pause.Done()
+	return false
 }
 
 // beginCheck waits for another statement's check, unless ctx ends first. If none is running it succeeds

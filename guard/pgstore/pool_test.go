@@ -154,12 +154,13 @@ func holdThrough(t *testing.T, s *pgstore.Store, idle int, busy bool, trouble fu
 	openAll(t, s, idle)
 	time.Sleep(time.Until(l.Until()) - 21*time.Second)
 	trouble()
-	for i := range 400 {
+	for i := range 200 {
 		if busy {
 			go guard.Do(t.Context(), g.Name("call", fmt.Sprint(i)).Wait(5*time.Second), func(context.Context) error { return nil })
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
+	time.Sleep(time.Minute)
 	return context.Cause(l.Context())
 }
 

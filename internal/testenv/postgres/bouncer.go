@@ -15,7 +15,7 @@ import (
 // users is empty it is the auth_file, by which clients log in as themselves.
 func Bouncer(t testing.TB, dsn, users string) string {
 	t.Helper()
-	login, auth := "user=postgres", "any"
+	login, auth := "user=postgres", "any\nserver_login_retry = 1"
 	if users != "" {
 		login, auth = "", "scram-sha-256\nauth_file = users\nserver_login_retry = 0.2"
 	}
