@@ -15,6 +15,11 @@
 // lock_wait_timeout and innodb_lock_wait_timeout to 4 s. At the server's limit of connections the store
 // shares those that it has.
 //
+// # Connecting
+//
+// A login has 12 s, whatever its caller's deadline is, and its connection serves the next call. While logins
+// take more than 3 s, the store tries one more at a time, in case the others lead to a machine that is off.
+//
 // # Many processes on one name
 //
 // The writes to a name take turns, so waiters avoid them. A waiter writes to join the queue, and after that only when
@@ -49,8 +54,8 @@
 //     crowd asks for more than the server can commit, few calls get the lock.
 //   - A process can hold about two names for each round trip that fits into the TTL, since its renewals share 16
 //     connections. Beyond that, new locks are refused with guard.ErrUnavailable.
-//   - One connection that the network has silently dropped can fail a call that does not wait, such as Try, with
-//     guard.ErrUnavailable.
+//   - A statement on a connection that the network has silently dropped takes 10 s. It can fail a Try, or a call with a
+//     shorter wait, with guard.ErrUnavailable.
 //
 // # Errors
 //

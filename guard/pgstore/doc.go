@@ -27,8 +27,8 @@
 //
 //   - A release without a cool-down does not wait for the disk. If a crash loses it, the name stays taken until its
 //     lease expires.
-//   - One connection that the network has silently dropped can fail a call that does not wait, such as guard.Try, with
-//     guard.ErrUnavailable.
+//   - A statement on a connection that the network has silently dropped can take 10 s. It can fail guard.Try, or a call
+//     with a shorter wait, with guard.ErrUnavailable.
 //   - The SQL function holdfast_break ends all permits of a shared lock if it gets the token in the table. [Store.Inspect]
 //     has a token for each of them.
 //   - If pg_cancel_backend interrupts the wait for a synchronous standby, PostgreSQL reports success although the standby
@@ -49,6 +49,11 @@
 //
 // A statement whose caller has left gets another second to finish, because cancelling it would cost its
 // connection.
+//
+// # Connecting
+//
+// A login has 12 s, whatever its caller's deadline is, and its connection serves the next call. While logins
+// take more than 3 s, the store tries one more at a time, in case the others lead to a machine that is off.
 //
 // [migration and operation]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/postgresql.md
 // [guarantees]: https://github.com/holdfast-go/holdfast/blob/main/docs/guarantees.md
