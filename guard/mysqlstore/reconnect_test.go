@@ -119,6 +119,27 @@ func TestADialThatFailsCostsNoOtherConnection(t *testing.T) {
 	})
 }
 
+func TestAStatementThatTimesOutCostsNoNewConnection(t *testing.T) {
+	behindGateway(t, func(t *testing.T, g *gateway, s *mysqlstore.Store) {
+		listAtOnce(t, s, 1)
+		g.dropped.Store(1)
+		require.Error(t, listWithin(t, s, 2*time.Second))
+		listAtOnce(t, s, 4)
+		time.Sleep(10 * time.Second)
+		assert.EqualValues(t, 4, g.open.Load())
+	})
+}
+
+func TestAStatementIsNotSentIfItsCallerHasLeftDuringTheLogin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := new(freeNames)
+		s := openConnector(t, connectFunc(func() (driver.Conn, error) { time.Sleep(time.Second); return server, nil }))
+		require.ErrorIs(t, listWithin(t, s, 500*time.Millisecond), context.DeadlineExceeded)
+		time.Sleep(time.Minute)
+		assert.EqualValues(t, 1, server.statements.Load(), "only the setup")
+	})
+}
+
 // database/sql dials for queued statements one at a time, so a single dial that hung used to block the pool.
 func TestABusyStoreRecoversSoonAfterAFailoverInWhichDialsHang(t *testing.T) {
 	for gap := 500 * time.Millisecond; gap < 40*time.Second; gap += time.Second {

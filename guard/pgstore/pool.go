@@ -75,10 +75,12 @@ func (p *pool) backOff() { p.redial.Store(new(time.Now().Add(redialAfter))) }
 //
 // ctx is that of the statement without an answer. While it lasts, the check waits for a server.
 func (p *pool) dead(ctx context.Context, db *sql.DB) bool {
-	if !p.beginCheck(ctx) {
+	select {
+	case p.checking <- struct{}{}:
+		defer func() { <-p.checking }()
+	case <-ctx.Done():
 		return false
 	}
-	defer func() { <-p.checking }()
 	if p.now.Load() != db {
 		return true
 	}
@@ -116,22 +118,6 @@ func (p *pool) reaches(db *sql.DB) bool {
 	}
 	<-pause.Done()
 	return false
-}
-
-// beginCheck waits for another statement's check, unless ctx ends first. If none is running it succeeds
-// even after ctx has ended, since a process may have only impatient callers.
-func (p *pool) beginCheck(ctx context.Context) bool {
-	select {
-	case p.checking <- struct{}{}:
-		return true
-	default:
-	}
-	select {
-	case p.checking <- struct{}{}:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // answers does not rely on the driver to return in time: lib/pq goes on waiting for a server that is silent.

@@ -223,12 +223,44 @@ func TestACheckEndsWhenNoStatementWaitsAnyMore(t *testing.T) {
 	onNetwork(t, n, func(t *testing.T, s *pgstore.Store) {
 		openAll(t, s, 8)
 		n.drop(refusedDial)
+		for range 5 { // Their checks wait for the first one.
+			go listAll(t.Context(), s)
+		}
 		require.ErrorIs(t, listAll(t.Context(), s), guard.ErrUnavailable)
 		time.Sleep(3 * time.Second)
 		attempts := n.attempts.Load()
 		assert.LessOrEqual(t, attempts, int32(8+12), "a check dials once a second")
 		time.Sleep(time.Minute)
 		assert.Equal(t, attempts, n.attempts.Load())
+	})
+}
+
+// The server is full, and one statement waits for a locked row.
+func TestACheckEndsWhenAnotherStatementSucceeds(t *testing.T) {
+	n := &network{ignoresContext: true}
+	onNetwork(t, n, func(t *testing.T, s *pgstore.Store) {
+		openAll(t, s, 8)
+		n.dial.Store(&refusedDial)
+		n.slow.Store(int64(9 * time.Second))
+		go listAll(t.Context(), s)
+		time.Sleep(2500 * time.Millisecond)
+		n.slow.Store(0)
+		require.NoError(t, listAll(t.Context(), s))
+		time.Sleep(time.Minute)
+		assert.EqualValues(t, 8+1, n.attempts.Load())
+	})
+}
+
+func TestCallersWhoLeaveAtOnceStillGetDeadConnectionsReplaced(t *testing.T) {
+	n := new(network)
+	onNetwork(t, n, func(t *testing.T, s *pgstore.Store) {
+		openAll(t, s, 8)
+		n.drop(quickDial)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		require.ErrorIs(t, listAll(ctx, s), context.DeadlineExceeded)
+		time.Sleep(3 * time.Second)
+		require.NoError(t, listAll(t.Context(), s))
 	})
 }
 

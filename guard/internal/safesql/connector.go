@@ -57,7 +57,7 @@ func (c connector) Close() error {
 
 // dialed is the outcome of a dial.
 type dialed struct {
-	conn *conn
+	conn driver.Conn
 	err  error
 }
 
@@ -76,17 +76,12 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 
 	select {
 	case first := <-outcomes:
-		if first.err == nil {
-			return first.conn, nil
-		}
-		if ctx.Err() == nil {
-			return nil, first.err
-		}
+		return first.conn, first.err
 	case <-c.closed:
 		return nil, errClosed
 	case <-ctx.Done():
+		return nil, errNoConnection
 	}
-	return nil, errNoConnection
 }
 
 // dialSpares races an overdue dial until ctx ends. That dial may be a slow login, which must go on. But it may
