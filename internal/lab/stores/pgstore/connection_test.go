@@ -81,26 +81,17 @@ func TestClosedConnectionsAreNoError(t *testing.T) {
 		t.Run(driver, func(t *testing.T) {
 			dsn := start(t)
 			s := newStore(t, driver, dsn)
-			for _, pid := range connectAll(t, dsn, s) {
-				_, err := open(t, dsn).Exec("SELECT pg_terminate_backend($1, 60000)", pid)
-				require.NoError(t, err)
+			closeAll := func() {
+				for _, pid := range connectAll(t, dsn, s) {
+					_, err := open(t, dsn).Exec("SELECT pg_terminate_backend($1, 60000)", pid)
+					require.NoError(t, err)
+				}
 			}
+			closeAll()
 			_, err := s.Acquire(t.Context(), request("x"))
 			require.NoError(t, err)
-		})
-	}
-}
-
-func TestClosedConnectionsFailNoRead(t *testing.T) {
-	for _, driver := range drivers {
-		t.Run(driver, func(t *testing.T) {
-			dsn := start(t)
-			s := newStore(t, driver, dsn)
-			for _, pid := range connectAll(t, dsn, s) {
-				_, err := open(t, dsn).Exec("SELECT pg_terminate_backend($1, 60000)", pid)
-				require.NoError(t, err)
-			}
-			_, _, err := s.Inspect(t.Context(), "x")
+			closeAll()
+			_, _, err = s.Inspect(t.Context(), "x")
 			require.NoError(t, err)
 		})
 	}
