@@ -113,7 +113,7 @@ func TestADialThatFailsCostsNoOtherConnection(t *testing.T) {
 		time.Sleep(10 * time.Second) // The last spare dial has begun.
 		g.login.Store(0)
 		listAtOnce(t, s, 4)
-		time.Sleep(2 * time.Second)
+		time.Sleep(20 * time.Second) // The dial has timed out, and the spare that followed has been closed.
 		assert.Zero(t, g.dialing.Load())
 		assert.EqualValues(t, 4, g.open.Load())
 	})

@@ -193,6 +193,24 @@ func TestAHolderOutlastsAFailoverOfUpToFourteenSeconds(t *testing.T) {
 	}
 }
 
+// The manual gives these two figures.
+func TestAHolderOutlastsAFailoverOfThirteenSecondsAndALoginOfTwo(t *testing.T) {
+	for _, meanwhile := range []dial{refusedDial, hangingDial} {
+		for _, busy := range []bool{false, true} {
+			for gap := time.Second; gap <= 13*time.Second; gap += time.Second {
+				n := new(network)
+				onNetwork(t, n, func(t *testing.T, s *pgstore.Store) {
+					err := holdThrough(t, s, 8, busy, func() {
+						n.drop(meanwhile)
+						time.AfterFunc(gap, func() { n.dial.Store(&dial{takes: 2 * time.Second}) })
+					})
+					assert.NoError(t, err, "%v for %v, busy %v", meanwhile, gap, busy)
+				})
+			}
+		}
+	}
+}
+
 // With connect_timeout=10 and a first host that stays off, each login takes that long.
 func TestAHolderOutlastsDroppedConnectionsAndASlowLogin(t *testing.T) {
 	for _, login := range []time.Duration{1200 * time.Millisecond, 3 * time.Second, 6 * time.Second, 10100 * time.Millisecond} {

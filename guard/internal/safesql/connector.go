@@ -11,18 +11,9 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
-const (
-	// ConnectLimit is how long it may take to open a connection. It lets a driver spend 10 s on a host that
-	// is down before it tries the next.
-	ConnectLimit = 12 * time.Second
-
-	// SpareDials is how many dials a database makes beyond its limit of open connections.
-	SpareDials = 1
-
-	// overdueAfter is longer than an ordinary login, also after 2 s on a host that is down. It is also how
-	// long a spare dial lasts, and so how soon a server is found that has come back.
-	overdueAfter = 3 * time.Second
-)
+// ConnectLimit is how long it may take to open a connection. It lets a driver spend 10 s on a host that
+// is down before it tries the next.
+const ConnectLimit = 12 * time.Second
 
 // Neither is a context's error, which would pass for the end of the caller's own.
 var (
@@ -39,12 +30,17 @@ var (
 type connector struct {
 	plain  *sql.DB
 	setup  []string
-	spares chan struct{} // It has one element for each spare dial.
 	closed chan struct{}
+
+	shortSpare, longSpare chan struct{} // Each has one element during such a dial.
+	late                  chan dialed   // It carries the connection of a long spare.
 }
 
 func newConnector(plain *sql.DB, setup []string) connector {
-	return connector{plain, setup, make(chan struct{}, SpareDials), make(chan struct{})}
+	return connector{
+		plain: plain, setup: setup, closed: make(chan struct{}),
+		shortSpare: make(chan struct{}, 1), longSpare: make(chan struct{}, 1), late: make(chan dialed),
+	}
 }
 
 func (c connector) Driver() driver.Driver { return c.plain.Driver() }
@@ -71,44 +67,23 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 	defer cancel()
 	outcomes := make(chan dialed)
 	go func() { offer(ctx, outcomes, c.dial(ctx)) }()
-	overdue := time.AfterFunc(overdueAfter, func() { c.dialSpares(ctx, outcomes) })
+	overdue := time.AfterFunc(overdueAfter, func() { c.dialShortSpares(ctx, outcomes) })
 	defer overdue.Stop()
 
 	select {
 	case first := <-outcomes:
 		return first.conn, first.err
+	case spare := <-c.late:
+		return spare.conn, nil
 	case <-c.closed:
 		return nil, errClosed
 	case <-ctx.Done():
+		go c.dialLongSpare(ctx)
 		return nil, errNoConnection
 	}
 }
 
-// dialSpares races an overdue dial until ctx ends. That dial may be a slow login, which must go on. But it may
-// also lead to a machine that is off, and then it would keep its place in the pool long after a failover.
-//
-// All overdue dials take turns, so a server that is only slow gets one more login at a time. The error of
-// a spare dial is dropped, since the original may still succeed.
-func (c connector) dialSpares(ctx context.Context, outcomes chan<- dialed) {
-	for ctx.Err() == nil {
-		select {
-		case c.spares <- struct{}{}:
-		case <-ctx.Done():
-			return
-		}
-		turn, cancel := context.WithTimeout(ctx, overdueAfter)
-		go func() {
-			if spare := c.dial(turn); spare.err == nil {
-				offer(ctx, outcomes, spare)
-			}
-		}()
-		<-turn.Done() // A success ends ctx, and so the turn.
-		cancel()
-		<-c.spares
-	}
-}
-
-// offer passes an outcome to Connect, or closes its connection if Connect has returned.
+// offer passes an outcome to Connect, or closes its connection if ctx ends first.
 func offer(ctx context.Context, outcomes chan<- dialed, outcome dialed) {
 	select {
 	case outcomes <- outcome:

@@ -127,6 +127,9 @@ func TestADialThatHangsEndsAfterTwelveSeconds(t *testing.T) {
 			if !ignoresContext {
 				time.Sleep(time.Millisecond)
 				_, dialing, _ := l.counts()
+				assert.Equal(t, 1, dialing, "only the long spare")
+				time.Sleep(3 * time.Minute)
+				_, dialing, _ = l.counts()
 				assert.Zero(t, dialing)
 			}
 		})
@@ -150,6 +153,50 @@ func TestASlowLoginSucceedsWhateverBecomesOfTheSpareDials(t *testing.T) {
 			assert.Equal(t, 4, dialed, "spare dials begin after 3, 6 and 9 s")
 		})
 	}
+}
+
+// The first host is off, and the URL has connect_timeout=15, or none.
+func TestAServerIsReachedAlthoughEachLoginTakesLongerThanTheLimit(t *testing.T) {
+	for _, login := range []time.Duration{15 * time.Second, 128 * time.Second} {
+		l := taking(login)
+		onLogins(t, l, func(t *testing.T, db *sql.DB) {
+			db.SetMaxOpenConns(1)
+			began := time.Now()
+			for db.Ping() != nil {
+				require.Less(t, time.Since(began), time.Hour)
+			}
+			assert.Equal(t, 12*time.Second+login, time.Since(began))
+			l.locked(func() { assert.LessOrEqual(t, l.atOnce, 1+safesql.SpareDials) })
+		})
+	}
+}
+
+func TestALateConnectionThatNobodyWantsIsClosed(t *testing.T) {
+	l := taking(15 * time.Second)
+	onLogins(t, l, func(t *testing.T, db *sql.DB) {
+		require.Error(t, db.Ping())
+		time.Sleep(16 * time.Second)
+		_, _, open := l.counts()
+		assert.Equal(t, 1, open)
+		time.Sleep(12 * time.Second)
+		_, _, open = l.counts()
+		assert.Zero(t, open)
+	})
+}
+
+func TestASlowServerGetsOneMoreLoginInThreeSeconds(t *testing.T) {
+	l := taking(4 * time.Second)
+	onLogins(t, l, func(t *testing.T, db *sql.DB) {
+		db.SetMaxIdleConns(0)
+		var all sync.WaitGroup
+		for range 20 {
+			all.Go(func() { assert.NoError(t, db.Ping()) })
+			time.Sleep(100 * time.Millisecond)
+		}
+		all.Wait()
+		dialed, _, _ := l.counts()
+		assert.Equal(t, 20+1, dialed)
+	})
 }
 
 func TestAnOrdinaryLoginOrRefusalCostsOneDial(t *testing.T) {
@@ -197,7 +244,8 @@ func TestDialsThatHangGetAConnectionSoonAfterTheServerIsBack(t *testing.T) {
 func TestCloseEndsADial(t *testing.T) {
 	l := taking(time.Hour)
 	onLogins(t, l, func(t *testing.T, db *sql.DB) {
-		const closeAfter = 4 * time.Second // A spare dial is running by then.
+		require.Error(t, db.Ping())
+		const closeAfter = 4 * time.Second // Both spare dials are running by then.
 		time.AfterFunc(closeAfter, func() { _ = db.Close() })
 		began := time.Now()
 		require.ErrorContains(t, db.Ping(), "closed")
