@@ -193,7 +193,7 @@ func TestAHolderOutlastsAFailoverOfUpToFourteenSeconds(t *testing.T) {
 	}
 }
 
-// The manual gives these two figures.
+// The manual promises less, since a real machine needs a margin.
 func TestAHolderOutlastsAFailoverOfThirteenSecondsAndALoginOfTwo(t *testing.T) {
 	for _, meanwhile := range []dial{refusedDial, hangingDial} {
 		for _, busy := range []bool{false, true} {
