@@ -160,12 +160,14 @@ func TestAServerIsReachedAlthoughEachLoginTakesLongerThanTheLimit(t *testing.T) 
 	for _, login := range []time.Duration{15 * time.Second, 128 * time.Second} {
 		l := taking(login)
 		onLogins(t, l, func(t *testing.T, db *sql.DB) {
-			db.SetMaxOpenConns(1)
-			began := time.Now()
-			for db.Ping() != nil {
-				require.Less(t, time.Since(began), time.Hour)
+			db.SetMaxIdleConns(0)
+			for range 2 {
+				began := time.Now()
+				for db.Ping() != nil {
+					require.Less(t, time.Since(began), time.Hour)
+				}
+				assert.Equal(t, 12*time.Second+login, time.Since(began))
 			}
-			assert.Equal(t, 12*time.Second+login, time.Since(began))
 			l.locked(func() { assert.LessOrEqual(t, l.atOnce, 1+safesql.SpareDials) })
 		})
 	}
