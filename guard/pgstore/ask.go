@@ -56,7 +56,8 @@ func (s *Store) query(ctx context.Context, query string, bind binder) error {
 	db := s.pool.now.Load()
 	err := s.queryOn(ctx, db, query, bind)
 	_, unsent := errors.AsType[*connectError](err)
-	if current := s.pool.now.Load(); unsent && current != db { // The replacement has ended its dial.
+	if current := s.pool.now.Load(); unsent && current != db {
+		// db was replaced, and closed, while the statement was waiting for a connection.
 		return s.queryOn(ctx, current, query, bind)
 	}
 	return err

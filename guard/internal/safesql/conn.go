@@ -53,7 +53,7 @@ func (c *conn) ResetSession(ctx context.Context) (err error) {
 	return err
 }
 
-// Ping keeps an ended context from the driver, which would close a connection that has just been opened.
+// Ping does not call the driver once ctx has ended, because the driver would close a healthy connection.
 func (c *conn) Ping(ctx context.Context) (err error) {
 	defer c.recover(&err)
 	if err := ctx.Err(); err != nil {

@@ -15,7 +15,7 @@ import (
 // is down before it tries the next.
 const ConnectLimit = 12 * time.Second
 
-// Neither is a context's error, which would pass for the end of the caller's own.
+// These errors do not wrap a context's error, since callers would take that for their own deadline.
 var (
 	errNoConnection = fmt.Errorf("no connection within %v", ConnectLimit)
 	errClosed       = errors.New("the database was closed while it was connecting")
@@ -112,7 +112,11 @@ func (c connector) dial(ctx context.Context) (outcome dialed) {
 	}
 	for _, statement := range c.setup {
 		err := safe.setUp(ctx, statement)
-		if err != nil && (ctx.Err() != nil || errors.Is(err, driver.ErrBadConn) || !safe.IsValid()) {
+		if err == nil {
+			continue
+		}
+		unusable := ctx.Err() != nil || errors.Is(err, driver.ErrBadConn) || !safe.IsValid()
+		if unusable {
 			_ = safe.Close()
 			return dialed{err: fmt.Errorf("setting up a connection: %w", err)}
 		}

@@ -63,7 +63,7 @@ func (c connector) dialLongSpare(ctx context.Context) {
 	go func() {
 		defer cancel()
 		if spare := c.dial(ctx); spare.err == nil {
-			defer time.AfterFunc(ConnectLimit, cancel).Stop() // Nobody watches the connection while it is on offer.
+			defer time.AfterFunc(ConnectLimit, cancel).Stop() // A connection that nobody takes is closed.
 			offer(ctx, c.late, spare)
 		}
 	}()
