@@ -63,7 +63,8 @@ type dialed struct {
 //
 // The driver runs on a goroutine of its own, because lib/pq ignores its context during the login.
 func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ConnectLimit)
+	deadline := time.Now().Add(ConnectLimit)
+	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	defer cancel()
 	outcomes := make(chan dialed)
 	go func() { offer(ctx, outcomes, c.dial(ctx)) }()
@@ -72,15 +73,19 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 
 	select {
 	case first := <-outcomes:
-		return first.conn, first.err
+		// A socket can report the deadline before ctx does.
+		timedOut := first.err != nil && !time.Now().Before(deadline)
+		if !timedOut {
+			return first.conn, first.err
+		}
 	case spare := <-c.late:
 		return spare.conn, nil
 	case <-c.closed:
 		return nil, errClosed
 	case <-ctx.Done():
-		go c.dialLongSpare(ctx)
-		return nil, errNoConnection
 	}
+	go c.dialLongSpare(ctx)
+	return nil, errNoConnection
 }
 
 // offer passes an outcome to Connect, or closes its connection if ctx ends first.

@@ -173,6 +173,18 @@ func TestAServerIsReachedAlthoughEachLoginTakesLongerThanTheLimit(t *testing.T) 
 	}
 }
 
+// A socket gets the context's deadline, so the driver may report it before the context has ended.
+func TestADialThatReportsTheLimitItselfHasRunOutOfTime(t *testing.T) {
+	for range 100 {
+		l := &logins{ignoresContext: true, plan: func(int) (time.Duration, error) {
+			return safesql.ConnectLimit, errors.New("i/o timeout")
+		}}
+		onLogins(t, l, func(t *testing.T, db *sql.DB) {
+			require.EqualError(t, db.Ping(), "no connection within 12s")
+		})
+	}
+}
+
 func TestALateConnectionThatNobodyWantsIsClosed(t *testing.T) {
 	l := taking(15 * time.Second)
 	onLogins(t, l, func(t *testing.T, db *sql.DB) {
