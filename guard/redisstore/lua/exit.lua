@@ -18,6 +18,11 @@ elseif kind == 'zset' then
   mine = till and tonumber(till) > ms
   if till then redis.call('ZREM', KEYS[1], member) end
 end
+if not mine then
+  -- A former primary may lack a lease that its successor has granted. It rejects this write, which changes nothing.
+  local write = redis.pcall('SETRANGE', KEYS[1], 0, '')
+  if type(write) == 'table' and string.find(write.err, 'READONLY') then return write end
+end
 local forced = not mine and redis.pcall('GET', KEYS[5]) == 'forced'
 if ARGV[3] == '1' then
   redis.call('SET', KEYS[5], forced and 'forced' or '1', 'PX', 60000)

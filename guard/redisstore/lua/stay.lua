@@ -4,7 +4,12 @@
 local t = redis.call('TIME')
 local ms = t[1] * 1000 + math.floor(t[2] / 1000)
 local till = tonumber(redis.pcall('ZSCORE', KEYS[1], ARGV[1]) or '')
-if not till or till <= ms then return 'N' end
+if not till or till <= ms then
+  -- A former primary may lack a lease that its successor has granted. It rejects this write, which changes nothing.
+  local write = redis.pcall('SETRANGE', KEYS[1], 0, '')
+  if type(write) == 'table' and string.find(write.err, 'READONLY') then return write end
+  return 'N'
+end
 local left = redis.call('PTTL', KEYS[1])
 -- This write is unconditional for the sake of WAIT. It comes first because a full server refuses ZADD as a first write.
 redis.call('PEXPIRE', KEYS[1], string.format('%.0f', math.max(left, tonumber(ARGV[2]))))
