@@ -55,8 +55,12 @@ func sentinelClient(a Address, o *redis.FailoverOptions) *redis.Client {
 	o.ContextTimeoutEnabled, o.DialerRetries, o.CredentialsProvider = true, 1, login.credentials
 	o.RouteByLatency, o.RouteRandomly = false, false // They only spread reads, and make this client panic.
 	addCertificates(o.TLSConfig, a.TLS)
+	dialLimit := cmp.Or(o.DialTimeout, ConnectWithin)
+	// The client's own limit includes the search for a Sentinel that answers, which can take four reads. A dial that
+	// runs out of time meanwhile would discard the Sentinel that was found.
+	o.DialTimeout = dialLimit + 4*max(o.ReadTimeout, ConnectWithin)
 	o.Dialer = func(ctx context.Context, network, address string) (net.Conn, error) {
-		node := &redis.Options{DialTimeout: cmp.Or(o.DialTimeout, ConnectWithin), TLSConfig: forNode(o.TLSConfig, address)}
+		node := &redis.Options{DialTimeout: dialLimit, TLSConfig: forNode(o.TLSConfig, address)}
 		return redis.NewDialer(node)(ctx, network, address)
 	}
 	// go-redis has no provider for the password of the Sentinels, so a hook logs in. It runs too late for client_name.

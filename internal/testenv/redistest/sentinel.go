@@ -2,6 +2,7 @@ package redistest
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -77,4 +78,23 @@ func (w *Watch) Current(i int) *Server {
 		}
 	}
 	return nil
+}
+
+// FreezeSentinelInUse freezes the Sentinel that the only client uses, and returns one that is left. Only the
+// third can then begin a failover, which rules out a split vote.
+func (w *Watch) FreezeSentinelInUse(t testing.TB) (left int) {
+	t.Helper()
+	var others []int
+	for i, s := range w.Sentinels {
+		if inUse := strings.Contains(s.must("CLIENT", "LIST"), " sub=2 "); inUse {
+			s.Freeze()
+		} else {
+			others = append(others, i)
+		}
+	}
+	if len(others) != sentinels-1 {
+		t.Fatalf("redistest: clients use %d Sentinels, want 1", sentinels-len(others))
+	}
+	w.Sentinels[others[0]].must("SENTINEL", "SET", Watched, "quorum", fmt.Sprint(sentinels))
+	return others[0]
 }

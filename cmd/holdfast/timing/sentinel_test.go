@@ -1,0 +1,78 @@
+//go:build unix
+
+package timing_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/internal/command/clitest"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+)
+
+// parametersOfTheManual are those that it gives for the URL of a Sentinel.
+const parametersOfTheManual = "&read_timeout=2s&dial_timeout=2s"
+
+func sentinelURL(address string) string {
+	return "redis://" + address + "?master_name=" + redistest.Watched
+}
+
+// outlasts runs a child under a lock with the default TTL, and begins the trouble just before the first renewal.
+// The child ends once the lease has been renewed on primary, and must not have been ended before.
+func outlasts(t *testing.T, url string, primary *redistest.Server, trouble func()) {
+	t.Helper()
+	name, lines, gate := redistest.Unique(t), clitest.Listen(t), filepath.Join(t.TempDir(), "gate")
+	child := lines.Shell(fmt.Sprintf(`echo up >&9; while [ ! -e '%s' ]; do sleep 0.1; done`, gate))
+	p := clitest.Begin(t, append([]string{"--store", url, name}, child...)...)
+	require.Equal(t, "up", lines.Next())
+	rdb := primary.Client(t)
+	time.Sleep(8500 * time.Millisecond)
+	trouble()
+	renewed := func() bool { return rdb.PTTL(t.Context(), "lock:{"+name+"}").Val() > 25*time.Second }
+	require.False(t, renewed(), "the trouble comes too late")
+	require.Eventually(t, renewed, 30*time.Second, 50*time.Millisecond)
+	require.NoError(t, os.WriteFile(gate, nil, 0o600))
+	assert.Zero(t, p.End(), p.Err.String())
+}
+
+func TestACommandOutlastsAFrozenSentinel(t *testing.T) {
+	t.Parallel()
+	w := redistest.Sentinel(t, 1, 60_000)
+	outlasts(t, sentinelURL(w.Sentinels[0].Addr()), w.Servers[0], func() {
+		w.FreezeSentinelInUse(t)
+		require.NoError(t, w.Servers[0].Client(t).ClientKillByFilter(t.Context(), "TYPE", "normal").Err())
+	})
+}
+
+func TestACommandOutlastsAFreezeOfThePrimaryAndItsSentinel(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../docs/command.md")
+	require.NoError(t, err)
+	require.Contains(t, string(page), "`"+parametersOfTheManual+"`")
+	w := redistest.Sentinel(t, 1, 7000)
+	outlasts(t, sentinelURL(w.Sentinels[0].Addr())+parametersOfTheManual, w.Servers[1], func() {
+		w.FreezeSentinelInUse(t)
+		w.Servers[0].Freeze()
+	})
+}
+
+func TestACommandConnectsToASentinelWithASlowLogin(t *testing.T) {
+	t.Parallel()
+	w := redistest.Sentinel(t, 1, 60_000)
+	slow := redistest.NewProxy(t, w.Sentinels[0].Addr())
+	login := slow.HoldReply(redistest.Match{Command: "HELLO"})
+	p := clitest.Begin(t, "--store", sentinelURL(slow.Addr()), "--wait", "20s", "a", "--", "true")
+	login.Wait(t, 1)
+	time.Sleep(4 * time.Second)
+	login.End()
+	assert.Zero(t, p.End(), p.Err.String())
+	assert.EqualValues(t, 1, slow.Commands()["subscribe"])
+	accepted, _ := slow.Connections()
+	assert.LessOrEqual(t, accepted, 3, "the first login has succeeded")
+}

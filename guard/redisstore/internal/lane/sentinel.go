@@ -1,0 +1,127 @@
+package lane
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/holdfast-go/holdfast/internal/untraced"
+)
+
+// This file makes go-redis leave a Sentinel that does not answer. The client asks one Sentinel before each dial, and
+// gives it up only if that request fails before the dial's context has been cancelled or has expired. But a silent
+// Sentinel, or a pool of dead connections to it, uses up the time of every dial, so the client would stay with it.
+//
+// Source: sentinelFailover.MasterAddr in https://github.com/redis/go-redis/blob/v9.22.0/sentinel.go
+
+const (
+	sentinelAddr = "FailoverClient"                                           // go-redis puts this in place of an address.
+	noSentinel   = "all sentinels specified in configuration are unreachable" // This error of go-redis has no type.
+
+	minLookup   = time.Second            // A client with short timeouts still needs several round trips to connect.
+	searchPause = time.Second            // go-redis dials an unreachable server as often.
+	queuedAfter = 100 * time.Millisecond // A dial that begins later has waited for another one to replace the Sentinel.
+)
+
+// errSilentSentinel appears in the log of go-redis.
+var errSilentSentinel = errors.New("redisstore: the Sentinel in use has not answered in time")
+
+// UsesSentinel reports whether rdb is a client of [redis.NewFailoverClient].
+func UsesSentinel(rdb redis.UniversalClient) bool {
+	c, is := rdb.(*redis.Client)
+	return is && c.Options().Addr == sentinelAddr
+}
+
+// replaceSilentSentinel returns once the client has a Sentinel that answers, or is closed. ctx only limits the wait for
+// an earlier call: the work takes longer than a request lasts, and a client without a Sentinel would miss a failover.
+func (l *lane) replaceSilentSentinel(ctx context.Context, node *redis.Client) error {
+	select {
+	case l.sentinelTurn <- struct{}{}: // Otherwise one call could discard the Sentinel that another has just found.
+		defer func() { <-l.sentinelTurn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if sentinelIsSilent(node.Options()) {
+		leaveSentinel(node.Options())
+		for !findSentinel(node) {
+			time.Sleep(searchPause)
+		}
+	}
+	return ctx.Err()
+}
+
+// sentinelIsSilent allows nearly as much time as the client does, since a slow link is no reason to leave a Sentinel.
+// The context ends just before a read times out, so that go-redis returns instead of asking that Sentinel again.
+func sentinelIsSilent(o *redis.Options) bool {
+	limit := o.DialTimeout
+	if o.ReadTimeout > 0 {
+		limit = min(limit, o.ReadTimeout)
+	}
+	ctx := newDialContext(func(c *dialContext) { c.expireIn(max(limit-limit/10, minLookup)) })
+	err := dial(ctx, o)
+	primaryIsUnreachable := NeverSent(err)
+	return err != nil && ctx.Err() != nil && !primaryIsUnreachable
+}
+
+// leaveSentinel dials with a context that has ended, but neither by a cancellation nor by a deadline. Its requests
+// fail at once, and go-redis holds that against the Sentinel. It has no other way to be told.
+func leaveSentinel(o *redis.Options) {
+	began := time.Now()
+	ctx := newDialContext(func(c *dialContext) {
+		if time.Since(began) < queuedAfter {
+			c.end(errSilentSentinel)
+		} else {
+			c.expireIn(answerWithin)
+		}
+	})
+	_ = dial(ctx, o) // It is meant to fail.
+}
+
+// findSentinel returns false if no Sentinel could be reached. Unlike [dial], it notices a closed client.
+func findSentinel(node *redis.Client) bool {
+	ctx := newDialContext(func(c *dialContext) { c.expireIn(answerWithin) })
+	_, err := pingOnNewConnection(ctx, node)
+	return err == nil || !strings.Contains(err.Error(), noSentinel)
+}
+
+// dial asks the Sentinel for the primary, and connects to that without a login. No hook of the client sees it.
+func dial(ctx context.Context, o *redis.Options) error {
+	conn, err := o.Dialer(ctx, o.Network, o.Addr)
+	if err == nil {
+		_ = conn.Close() // It was never used.
+	}
+	return err
+}
+
+// dialContext gets its end when go-redis first consults it. Until then the dial may be waiting for another one that
+// replaces the Sentinel, and go-redis would discard the new Sentinel for a context that has ended meanwhile.
+type dialContext struct {
+	context.Context //nolint:containedctx // This type is a context.
+
+	end      context.CancelCauseFunc
+	firstUse func()
+}
+
+func newDialContext(onFirstUse func(*dialContext)) *dialContext {
+	c := &dialContext{}
+	c.Context, c.end = context.WithCancelCause(untraced.Background)
+	c.firstUse = sync.OnceFunc(func() { onFirstUse(c) })
+	return c
+}
+
+func (c *dialContext) expireIn(limit time.Duration) {
+	time.AfterFunc(limit, func() { c.end(context.DeadlineExceeded) })
+}
+
+// Done implements [context.Context].
+func (c *dialContext) Done() <-chan struct{} {
+	c.firstUse()
+	return c.Context.Done()
+}
+
+// Err returns what was passed to end, unlike that of an ordinary context.
+func (c *dialContext) Err() error { return context.Cause(c.Context) }

@@ -1,0 +1,82 @@
+package lane
+
+import (
+	"context"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+)
+
+// dialerAfter stands for that of go-redis. It waits for another dial, and then for a Sentinel that needs the time
+// answer. It stores the error of its context in ended, if that ends first.
+func dialerAfter(queued, answer time.Duration, ended *error) func(context.Context, string, string) (net.Conn, error) {
+	return func(ctx context.Context, _, _ string) (net.Conn, error) {
+		time.Sleep(queued)
+		select {
+		case <-ctx.Done():
+			*ended = ctx.Err()
+			return nil, *ended
+		case <-time.After(answer):
+			conn, _ := net.Pipe()
+			return conn, nil
+		}
+	}
+}
+
+func TestASentinelGetsNearlyAsLongAsTheClientAllows(t *testing.T) {
+	const s = time.Second
+	for name, tc := range map[string]struct{ read, dial, queued, limit time.Duration }{
+		"the defaults":         {read: 5 * s, dial: 5 * s, limit: 4500 * ms},
+		"a short ReadTimeout":  {read: 2 * s, dial: 5 * s, limit: 1800 * ms},
+		"a short DialTimeout":  {read: 5 * s, dial: 2 * s, limit: 1800 * ms},
+		"no ReadTimeout":       {dial: 5 * s, limit: 4500 * ms},
+		"very short timeouts":  {read: 100 * ms, dial: 100 * ms, limit: s},
+		"after a wait in line": {read: 2 * s, dial: 2 * s, queued: time.Minute, limit: 1800 * ms},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := &redis.Options{ReadTimeout: tc.read, DialTimeout: tc.dial}
+				o.Dialer = dialerAfter(tc.queued, tc.limit-1, new(error))
+				assert.False(t, sentinelIsSilent(o))
+				o.Dialer = dialerAfter(tc.queued, tc.limit+1, new(error))
+				assert.True(t, sentinelIsSilent(o))
+			})
+		})
+	}
+}
+
+func TestAQuickFailureIsNoSilence(t *testing.T) {
+	o := &redis.Options{DialTimeout: time.Minute}
+	o.Dialer = func(context.Context, string, string) (net.Conn, error) { return nil, redis.Nil }
+	assert.False(t, sentinelIsSilent(o))
+}
+
+func TestASentinelThatAnotherDialHasJustFoundIsNotLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ended error
+		leaveSentinel(&redis.Options{Dialer: dialerAfter(2*time.Second, ms, &ended)})
+		assert.NoError(t, ended)
+		leaveSentinel(&redis.Options{Dialer: dialerAfter(0, ms, &ended)})
+		assert.ErrorIs(t, ended, errSilentSentinel)
+	})
+}
+
+func TestChecksOfASentinelTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := redis.NewClient(&redis.Options{Addr: "127.0.0.1:0", Dialer: dialerAfter(0, 2*time.Second, new(error))})
+		defer node.Close()
+		l, began := newLane(node, false), time.Now()
+		go func() { assert.NoError(t, l.replaceSilentSentinel(t.Context(), node)) }()
+		synctest.Wait()
+		assert.ErrorIs(t, l.replaceSilentSentinel(in(t, time.Second), node), context.DeadlineExceeded)
+		assert.Equal(t, time.Second, time.Since(began))
+
+		// Its own dial goes on. A connection must not be opened afterwards, since its context has ended.
+		assert.ErrorIs(t, l.replaceSilentSentinel(in(t, 2*time.Second), node), context.DeadlineExceeded)
+		assert.Equal(t, 4*time.Second, time.Since(began))
+	})
+}

@@ -1,0 +1,155 @@
+package redisstore_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"runtime/pprof"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+)
+
+// watchedClient has the options of the manual, and reaches all servers through links.
+type watchedClient struct {
+	*redistest.Links
+
+	rdb   *redis.Client
+	guard *guard.Guard
+}
+
+func newWatchedClient(t *testing.T, w *redistest.Watch) watchedClient {
+	t.Helper()
+	links, o := w.Links(t), w.Options()
+	redistest.AsInTheManual(o)
+	rdb := links.Client(t, o)
+	return watchedClient{links, rdb, guardOn(t, newStore(t, rdb))}
+}
+
+// connect returns the link to the Sentinel in use.
+func (c watchedClient) connect(t *testing.T) *redistest.Proxy {
+	t.Helper()
+	require.NoError(t, c.lock(t))
+	return c.FirstChoice(t)
+}
+
+func (c watchedClient) lock(t *testing.T) error {
+	t.Helper()
+	return guard.Do(t.Context(), c.guard.Name(newOwner()).Wait(25*time.Second), nothing)
+}
+
+// readInVain makes a read that gives up long before the store has found out why.
+func (c watchedClient) readInVain(t *testing.T) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	_, _, err := guard.Holder(ctx, c.guard.Name("x"))
+	require.Error(t, err)
+}
+
+func TestTheTestsUseTheOptionsForSentinelThatTheManualGives(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../docs/stores/redis.md")
+	require.NoError(t, err)
+	var o redis.FailoverOptions
+	redistest.AsInTheManual(&o)
+	assert.Contains(t, string(page), fmt.Sprintf("\tReadTimeout: %v * time.Second, DialTimeout: %v * time.Second, MaxConcurrentDials: %d,\n})",
+		o.ReadTimeout.Seconds(), o.DialTimeout.Seconds(), o.MaxConcurrentDials))
+}
+
+func TestASilentSentinelIsReplaced(t *testing.T) {
+	t.Parallel()
+	w := redistest.Sentinel(t, 1, 60_000)
+	for name, silence := range map[string]func(watchedClient, *redistest.Proxy){
+		"frozen":  func(_ watchedClient, inUse *redistest.Proxy) { inUse.Stall() },
+		"off":     watchedClient.SwitchOff,
+		"dropped": func(_ watchedClient, inUse *redistest.Proxy) { inUse.Forget() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newWatchedClient(t, w)
+			inUse := c.connect(t)
+			c.FillSentinelPool(t, c.rdb)
+			silence(c, inUse)
+			c.Primary.Forget()
+			require.NoError(t, c.lock(t))
+			eventually(t, "a new subscription", func() bool { return c.Choices() > 1 })
+		})
+	}
+}
+
+func TestASentinelThatAnswersIsKept(t *testing.T) {
+	t.Parallel()
+	w := redistest.Sentinel(t, 1, 60_000)
+	const trouble = 4500 * time.Millisecond // The store has then checked the Sentinel twice.
+	for name, begin := range map[string]func(watchedClient, *redistest.Proxy) (end func()){
+		"the primary is frozen": func(c watchedClient, _ *redistest.Proxy) func() {
+			c.Primary.Stall()
+			return c.Primary.Pass
+		},
+		"the primary is off": func(c watchedClient, _ *redistest.Proxy) func() {
+			c.SwitchOff(c.Primary)
+			return func() { c.SwitchOn(c.Primary) }
+		},
+		"the Sentinel is slow": func(c watchedClient, inUse *redistest.Proxy) func() {
+			inUse.Delay(0, time.Second)
+			c.Primary.Forget()
+			return func() {}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newWatchedClient(t, w)
+			end := begin(c, c.connect(t))
+			defer time.AfterFunc(trouble, end).Stop()
+			require.NoError(t, c.lock(t))
+			assert.EqualValues(t, 1, c.Choices())
+		})
+	}
+}
+
+// Without a Sentinel, the client would stay with a former primary.
+func TestAClientFindsASentinelAgainWithoutAFurtherRequest(t *testing.T) {
+	t.Parallel()
+	c := newWatchedClient(t, redistest.Sentinel(t, 1, 60_000))
+	c.connect(t)
+	for _, p := range c.Sentinels {
+		p.Forget()
+		p.Refuse()
+	}
+	c.Primary.Stall()
+	c.readInVain(t)
+	time.Sleep(5 * time.Second) // The search has to outlast its first attempts.
+	for _, p := range c.All() {
+		p.Pass()
+	}
+	eventually(t, "a new subscription", func() bool { return c.Choices() > 1 })
+}
+
+func TestTheSearchForASentinelEndsWithTheClient(t *testing.T) {
+	w := redistest.Sentinel(t, 1, 60_000)
+	c := newWatchedClient(t, w)
+	c.connect(t)
+	for _, p := range c.Sentinels {
+		p.Forget()
+		p.Refuse()
+	}
+	c.Primary.Stall()
+	c.readInVain(t)
+	eventually(t, "the search", func() bool { return isRunning("lane.findSentinel") })
+	require.NoError(t, c.rdb.Close())
+	eventually(t, "the end of the search", func() bool { return !isRunning("replaceSilentSentinel") })
+}
+
+func isRunning(function string) bool {
+	var stacks strings.Builder
+	_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1) // A Builder does not fail.
+	return strings.Contains(stacks.String(), function)
+}
