@@ -109,3 +109,18 @@ func TestAHolderOutlastsAFreezeOfThePrimaryAndItsSentinel(t *testing.T) {
 		})
 	}
 }
+
+// A near server's first caller sends its request itself, so no worker watches over it.
+func TestALoneCallOutlastsTheLossOfItsSentinel(t *testing.T) {
+	w := redistest.Sentinel(t, 1, 60_000)
+	links, o := w.Links(t), w.Options()
+	redistest.AsInTheManual(o)
+	g := newGuard(t, links.Client(t, o))
+	for i := range 10 {
+		tryFree(t, g, i)
+	}
+	links.SwitchOff(links.FirstChoice(t))
+	links.Primary.Reset()
+	soon(t, func() bool { _, open := links.Primary.Connections(); return open == 0 })
+	require.NoError(t, guard.Do(t.Context(), g.Name("x").Wait(5*time.Second), nothing))
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
@@ -52,6 +53,16 @@ func (l *lane) replaceSilentSentinel(ctx context.Context, node *redis.Client) er
 		}
 	}
 	return ctx.Err()
+}
+
+// checkSentinel is replaceSilentSentinel for a timer, of a lane that [UsesSentinel].
+func (l *lane) checkSentinel() {
+	defer storekit.Recover(Panicked, new(error))
+	ctx, cancel := context.WithTimeout(untraced.Background, usualSilence)
+	defer cancel()
+	if node, is := l.rdb.(*redis.Client); is {
+		_ = l.replaceSilentSentinel(ctx, node) // Nobody waits for the result.
+	}
 }
 
 // sentinelIsSilent allows nearly as much time as the client does, since a slow link is no reason to leave a Sentinel.
