@@ -38,7 +38,10 @@ func TestTheManualsClientLeavesAFrozenSentinelOverTLS(t *testing.T) {
 	redistest.AsInTheManual(o)
 	rdb := redis.NewFailoverClient(o)
 	defer rdb.Close()
-	locks := guard.Must(guard.New(guard.Must(redisstore.New(rdb))))
+	store, err := redisstore.New(rdb)
+	require.NoError(t, err)
+	locks, err := guard.New(store)
+	require.NoError(t, err)
 	defer locks.Close(t.Context())
 	lock := func() error {
 		return guard.Do(t.Context(), locks.Name("x").Wait(20*time.Second), func(context.Context) error { return nil })

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/stretchr/testify/require"
 )
 
 // AsInTheManual sets the options that the manual gives for a client behind Sentinel.
@@ -76,7 +75,11 @@ func (l *Links) Choices() (count int64) {
 // FirstChoice waits until the client has chosen a Sentinel, and returns the link to it.
 func (l *Links) FirstChoice(t testing.TB) *Proxy {
 	t.Helper()
-	require.Eventually(t, func() bool { return l.Choices() > 0 }, time.Minute, time.Millisecond)
+	for end := time.Now().Add(time.Minute); l.Choices() == 0; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("redistest: the client has not chosen a Sentinel")
+		}
+	}
 	return l.Sentinels[slices.IndexFunc(l.Sentinels, func(p *Proxy) bool { return p.Commands()["subscribe"] > 0 })]
 }
 
