@@ -16,6 +16,8 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
+const readOnly = "-READONLY You can't write against a read only replica."
+
 // oneAddress is a primary and its replica behind an address such as a DNS name.
 type oneAddress struct {
 	*redistest.Proxy
@@ -146,6 +148,29 @@ func TestOnlyARedirectionToTheClientsOwnAddressIsRepeated(t *testing.T) {
 	_, err := newStore(t, rdb).Acquire(t.Context(), request("y"))
 	require.ErrorContains(t, err, "MOVED")
 	assert.Equal(t, 1, elsewhere.Count())
+}
+
+func TestRepeatsAtAFormerPrimaryLeaveThoseForBrokenConnections(t *testing.T) {
+	t.Parallel()
+	p := redistest.NewProxy(t, redistest.Start(t).Addr())
+	rdb := p.Client(t, redistest.Unhurried)
+	load(t, rdb)
+	redistest.FillPools(t, rdb, 5)
+	rejected := p.Answer(redistest.Match{Command: "EVALSHA", Times: 5}, readOnly)
+	broken := p.Cut(redistest.Match{Command: "EVALSHA"})
+	acquire(t, newStore(t, rdb), request("x"))
+	assert.Equal(t, []int{5, 1}, []int{rejected.Count(), broken.Count()})
+}
+
+func TestAnotherRejectionInTheSameBatchIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	_, _, p, store := proxiedStore(t)
+	p.Answer(redistest.Match{Command: "EVALSHA", Contains: leaseKey("n0")}, readOnly)
+	p.Answer(redistest.Match{Command: "EVALSHA", Contains: leaseKey("n1")}, "-BUSY Redis is busy running a script")
+	errs := make([]error, 2)
+	together(t, store, len(errs), func(i int) { _, errs[i] = store.Acquire(t.Context(), request(fmt.Sprint("n", i))) })
+	assert.NoError(t, errs[0])
+	assert.ErrorContains(t, errs[1], "BUSY")
 }
 
 // Every rejection costs one dial, because go-redis replaces the connection. The repeats may add one pool in 3 s.

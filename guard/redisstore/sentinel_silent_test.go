@@ -25,10 +25,13 @@ type watchedClient struct {
 	guard *guard.Guard
 }
 
-func newWatchedClient(t *testing.T, w *redistest.Watch) watchedClient {
+func newWatchedClient(t *testing.T, w *redistest.Watch, edit ...func(*redis.FailoverOptions)) watchedClient {
 	t.Helper()
 	links, o := w.Links(t), w.Options()
 	redistest.AsInTheManual(o)
+	for _, f := range edit {
+		f(o)
+	}
 	rdb := links.Client(t, o)
 	return watchedClient{links, rdb, guardOn(t, newStore(t, rdb))}
 }
@@ -43,15 +46,6 @@ func (c watchedClient) connect(t *testing.T) *redistest.Proxy {
 func (c watchedClient) lock(t *testing.T) error {
 	t.Helper()
 	return guard.Do(t.Context(), c.guard.Name(newOwner()).Wait(25*time.Second), nothing)
-}
-
-// readInVain makes a read that gives up long before the store has found out why.
-func (c watchedClient) readInVain(t *testing.T) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	_, _, err := guard.Holder(ctx, c.guard.Name("x"))
-	require.Error(t, err)
 }
 
 func TestTheTestsUseTheOptionsForSentinelThatTheManualGives(t *testing.T) {
@@ -115,34 +109,37 @@ func TestASentinelThatAnswersIsKept(t *testing.T) {
 	}
 }
 
+// searchingClient has left its Sentinel, and finds no other. The read that caused this has long given up.
+func searchingClient(t *testing.T) watchedClient {
+	t.Helper()
+	c := newWatchedClient(t, redistest.Sentinel(t, 1, 60_000), func(o *redis.FailoverOptions) {
+		o.DialerRetries = 1 // Otherwise the pool's own dials would go on for long, and do the store's work.
+	})
+	c.connect(t)
+	for _, p := range c.Sentinels {
+		c.SwitchOff(p)
+	}
+	c.Primary.Stall()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	_, _, err := guard.Holder(ctx, c.guard.Name("x"))
+	require.Error(t, err)
+	return c
+}
+
 // Without a Sentinel, the client would stay with a former primary.
 func TestAClientFindsASentinelAgainWithoutAFurtherRequest(t *testing.T) {
 	t.Parallel()
-	c := newWatchedClient(t, redistest.Sentinel(t, 1, 60_000))
-	c.connect(t)
+	c := searchingClient(t)
+	time.Sleep(6 * time.Second) // The outage has to outlast the first search.
 	for _, p := range c.Sentinels {
-		p.Forget()
-		p.Refuse()
-	}
-	c.Primary.Stall()
-	c.readInVain(t)
-	time.Sleep(5 * time.Second) // The search has to outlast its first attempts.
-	for _, p := range c.All() {
-		p.Pass()
+		c.SwitchOn(p)
 	}
 	eventually(t, "a new subscription", func() bool { return c.Choices() > 1 })
 }
 
 func TestTheSearchForASentinelEndsWithTheClient(t *testing.T) {
-	w := redistest.Sentinel(t, 1, 60_000)
-	c := newWatchedClient(t, w)
-	c.connect(t)
-	for _, p := range c.Sentinels {
-		p.Forget()
-		p.Refuse()
-	}
-	c.Primary.Stall()
-	c.readInVain(t)
+	c := searchingClient(t)
 	eventually(t, "the search", func() bool { return isRunning("lane.findSentinel") })
 	require.NoError(t, c.rdb.Close())
 	eventually(t, "the end of the search", func() bool { return !isRunning("replaceSilentSentinel") })

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/holdfast-go/holdfast/internal/command/cli"
 	"github.com/holdfast-go/holdfast/internal/command/clitest"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
@@ -41,11 +42,12 @@ func outlasts(t *testing.T, url string, primary *redistest.Server, trouble func(
 	assert.Zero(t, p.End(), p.Err.String())
 }
 
-func TestACommandOutlastsAFrozenSentinel(t *testing.T) {
+func TestACommandOutlastsDroppedConnectionsToItsSentinel(t *testing.T) {
 	t.Parallel()
 	w := redistest.Sentinel(t, 1, 60_000)
-	outlasts(t, sentinelURL(w.Sentinels[0].Addr()), w.Servers[0], func() {
-		w.FreezeSentinelInUse(t)
+	link := redistest.NewProxy(t, w.Sentinels[0].Addr())
+	outlasts(t, sentinelURL(link.Addr()), w.Servers[0], func() {
+		link.Forget()
 		require.NoError(t, w.Servers[0].Client(t).ClientKillByFilter(t.Context(), "TYPE", "normal").Err())
 	})
 }
@@ -60,6 +62,28 @@ func TestACommandOutlastsAFreezeOfThePrimaryAndItsSentinel(t *testing.T) {
 		w.FreezeSentinelInUse(t)
 		w.Servers[0].Freeze()
 	})
+}
+
+// The first search waits for all Sentinels, until the shorter of the two timeouts.
+func TestACommandConnectsAlthoughOneSentinelIsFrozen(t *testing.T) {
+	t.Parallel()
+	w := redistest.Sentinel(t, 1, 60_000)
+	w.Sentinels[1].Freeze()
+	url := sentinelURL(w.Sentinels[0].Addr()) + "&addr=" + w.Sentinels[1].Addr()
+	for _, parameters := range []string{parametersOfTheManual, "&dial_timeout=2s", "&read_timeout=30s"} {
+		p := clitest.Begin(t, "--store", url+parameters, "-n", "a", "--", "true")
+		assert.Zero(t, p.End(), "%s: %s", parameters, p.Err.String())
+	}
+}
+
+func TestACommandDoesNotWaitForAFrozenSentinelWhenItExits(t *testing.T) {
+	t.Parallel()
+	frozen := redistest.Start(t)
+	frozen.Freeze()
+	began := time.Now()
+	p := clitest.Begin(t, "--store", sentinelURL(frozen.Addr()), "--wait", "6s", "a", "--", "true")
+	assert.Equal(t, cli.Unavailable, p.End(), p.Err.String())
+	assert.Less(t, time.Since(began), 9500*time.Millisecond, "the second search ends after 10 s")
 }
 
 func TestACommandConnectsToASentinelWithASlowLogin(t *testing.T) {

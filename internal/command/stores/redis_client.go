@@ -5,11 +5,15 @@ import (
 	"context"
 	"net"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
+
+// closeWithin is far more than closing sockets takes.
+const closeWithin = 250 * time.Millisecond
 
 // redisClient returns a client that soon reports a server that refuses connections.
 func redisClient(a Address, onConnect connectHook) (redis.UniversalClient, error) {
@@ -55,12 +59,10 @@ func sentinelClient(a Address, o *redis.FailoverOptions) *redis.Client {
 	o.ContextTimeoutEnabled, o.DialerRetries, o.CredentialsProvider = true, 1, login.credentials
 	o.RouteByLatency, o.RouteRandomly = false, false // They only spread reads, and make this client panic.
 	addCertificates(o.TLSConfig, a.TLS)
-	dialLimit := cmp.Or(o.DialTimeout, ConnectWithin)
-	// The client's own limit includes the search for a Sentinel that answers, which can take four reads. A dial that
-	// runs out of time meanwhile would discard the Sentinel that was found.
-	o.DialTimeout = dialLimit + 4*max(o.ReadTimeout, ConnectWithin)
+	// A dial that runs out of time while another one replaces a frozen Sentinel would discard the new one.
+	o.MaxConcurrentDials = cmp.Or(o.MaxConcurrentDials, 1)
 	o.Dialer = func(ctx context.Context, network, address string) (net.Conn, error) {
-		node := &redis.Options{DialTimeout: dialLimit, TLSConfig: forNode(o.TLSConfig, address)}
+		node := &redis.Options{DialTimeout: cmp.Or(o.DialTimeout, ConnectWithin), TLSConfig: forNode(o.TLSConfig, address)}
 		return redis.NewDialer(node)(ctx, network, address)
 	}
 	// go-redis has no provider for the password of the Sentinels, so a hook logs in. It runs too late for client_name.
@@ -76,6 +78,19 @@ func sentinelClient(a Address, o *redis.FailoverOptions) *redis.Client {
 		}
 	}
 	return login.watch(redis.NewFailoverClient(o))
+}
+
+// closeBriefly does not let a search for a Sentinel delay the exit. Close waits for every dial that is in one.
+func closeBriefly(c redis.UniversalClient) {
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		_ = c.Close() // The command is about to exit.
+	}()
+	select {
+	case <-closed:
+	case <-time.After(closeWithin):
+	}
 }
 
 // hidden keeps a password out of errors, since a server without AUTH quotes the start of the command's arguments.

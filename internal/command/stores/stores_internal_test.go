@@ -220,3 +220,11 @@ func TestPostgresPreparesNoStatementsUnlessTheURLSaysSo(t *testing.T) {
 		assert.Equal(t, want, config.DefaultQueryExecMode, url)
 	}
 }
+
+func TestAClientBehindSentinelDialsOnceAtATimeUnlessTheURLSaysOtherwise(t *testing.T) {
+	for given, want := range map[int]int{0: 1, 3: 3} {
+		c := sentinelClient(Address{}, &redis.FailoverOptions{MasterName: "main", MaxConcurrentDials: given})
+		assert.Equal(t, want, c.Options().MaxConcurrentDials)
+		assert.NoError(t, c.Close())
+	}
+}

@@ -14,12 +14,26 @@ import (
 // This file gets requests past the connections to a former primary, which may stay open after its address has
 // moved to the new one. go-redis closes each of them at its first rejection, so every repeat removes one.
 
-// drainPause follows a pass through the pool. A client with MinIdleConns replaces each closed connection, so
-// constant passes would flood a server that stays read-only. A lease of 10 s still gets two of them.
-const drainPause = 3 * time.Second
+// A pause follows each pass through the pool. A client with MinIdleConns replaces each closed connection, so
+// constant passes would flood a server that stays read-only.
+const (
+	minDrainPause = 3 * time.Second        // A lease of 10 s still gets a second pass.
+	maxDrainPause = 10 * time.Second       // So does one with the default TTL.
+	pausePerDial  = 250 * time.Millisecond // The passes then dial less often than one waiting call does.
+)
+
+func drainPause(rdb redis.UniversalClient) time.Duration {
+	c, is := rdb.(*redis.Client)
+	if !is {
+		return minDrainPause
+	}
+	return min(max(time.Duration(c.Options().MinIdleConns)*pausePerDial, minDrainPause), maxDrainPause)
+}
 
 // drain limits the repeats of all requests together, since they work on the same pool.
 type drain struct {
+	pause time.Duration
+
 	mu         sync.Mutex
 	left       int // This many more batches may be repeated in the current pass.
 	lastRepeat time.Time
@@ -30,7 +44,7 @@ type drain struct {
 func (d *drain) allows(sent time.Time, otherConnections int) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if sent.Sub(d.lastRepeat) >= drainPause {
+	if sent.Sub(d.lastRepeat) >= d.pause {
 		d.left = otherConnections + 1 // The last repeat gets a new connection.
 	}
 	if d.left == 0 {

@@ -54,6 +54,20 @@ func TestRepeatsGoThroughThePoolOnceAndThenPause(t *testing.T) {
 	})
 }
 
+func TestAPoolThatIsRefilledGetsALongerPause(t *testing.T) {
+	for idle, pause := range map[int]time.Duration{20: 5 * time.Second, 60: 10 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			l, n := networkLane(t, 2*ms, 1, redis.Options{MinIdleConns: idle, PoolSize: 80})
+			n.change(rejectingScripts(0))
+			assert.GreaterOrEqual(t, repeats(t, l), idle)
+			time.Sleep(pause - 100*ms)
+			assert.Zero(t, repeats(t, l))
+			time.Sleep(100 * ms)
+			assert.GreaterOrEqual(t, repeats(t, l), idle)
+		})
+	}
+}
+
 func TestASlowLoginIsNoPauseBetweenRepeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, n := networkLane(t, 2*ms, 1, redis.Options{})

@@ -3,6 +3,8 @@ package lane
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
 	"strings"
 	"sync"
 	"time"
@@ -28,8 +30,11 @@ const (
 	queuedAfter = 100 * time.Millisecond // A dial that begins later has waited for another one to replace the Sentinel.
 )
 
-// errSilentSentinel appears in the log of go-redis.
-var errSilentSentinel = errors.New("redisstore: the Sentinel in use has not answered in time")
+// These errors appear in the log of go-redis, which takes only the first for the end of a context.
+var (
+	errLookupOverdue  = fmt.Errorf("redisstore: checking the Sentinel: %w", context.DeadlineExceeded)
+	errSilentSentinel = errors.New("redisstore: choosing another Sentinel, since the one in use has not answered in time")
+)
 
 // UsesSentinel reports whether rdb is a client of [redis.NewFailoverClient].
 func UsesSentinel(rdb redis.UniversalClient) bool {
@@ -72,21 +77,24 @@ func sentinelIsSilent(o *redis.Options) bool {
 	if o.ReadTimeout > 0 {
 		limit = min(limit, o.ReadTimeout)
 	}
-	ctx := newDialContext(func(c *dialContext) { c.expireIn(max(limit-limit/10, minLookup)) })
+	limit = max(limit-limit/10, minLookup)
+	ctx := newDialContext(o, func(end context.CancelCauseFunc) {
+		time.AfterFunc(limit, func() { end(errLookupOverdue) })
+	})
 	err := dial(ctx, o)
-	primaryIsUnreachable := NeverSent(err)
-	return err != nil && ctx.Err() != nil && !primaryIsUnreachable
+	if primaryIsUnreachable := NeverSent(err); primaryIsUnreachable || ctx.Err() == nil {
+		return false
+	}
+	return errors.Is(err, errLookupOverdue) || errors.Is(err, os.ErrDeadlineExceeded) // The primary's TLS handshake gives neither.
 }
 
 // leaveSentinel dials with a context that has ended, but neither by a cancellation nor by a deadline. Its requests
 // fail at once, and go-redis holds that against the Sentinel. It has no other way to be told.
 func leaveSentinel(o *redis.Options) {
 	began := time.Now()
-	ctx := newDialContext(func(c *dialContext) {
+	ctx := newDialContext(o, func(end context.CancelCauseFunc) {
 		if time.Since(began) < queuedAfter {
-			c.end(errSilentSentinel)
-		} else {
-			c.expireIn(answerWithin)
+			end(errSilentSentinel)
 		}
 	})
 	_ = dial(ctx, o) // It is meant to fail.
@@ -94,8 +102,7 @@ func leaveSentinel(o *redis.Options) {
 
 // findSentinel returns false if no Sentinel could be reached. Unlike [dial], it notices a closed client.
 func findSentinel(node *redis.Client) bool {
-	ctx := newDialContext(func(c *dialContext) { c.expireIn(answerWithin) })
-	_, err := pingOnNewConnection(ctx, node)
+	_, err := pingOnNewConnection(newDialContext(node.Options(), func(context.CancelCauseFunc) {}), node)
 	return err == nil || !strings.Contains(err.Error(), noSentinel)
 }
 
@@ -108,31 +115,33 @@ func dial(ctx context.Context, o *redis.Options) error {
 	return err
 }
 
-// dialContext gets its end when go-redis first consults it. Until then the dial may be waiting for another one that
-// replaces the Sentinel, and go-redis would discard the new Sentinel for a context that has ended meanwhile.
+// dialContext lasts for the DialTimeout from when go-redis first consults it. Until then the dial may be waiting for
+// another one that replaces the Sentinel, and go-redis would discard the new Sentinel if the context had ended meanwhile.
 type dialContext struct {
 	context.Context //nolint:containedctx // This type is a context.
 
-	end      context.CancelCauseFunc
-	firstUse func()
+	start func() (deadline time.Time)
 }
 
-func newDialContext(onFirstUse func(*dialContext)) *dialContext {
-	c := &dialContext{}
-	c.Context, c.end = context.WithCancelCause(untraced.Background)
-	c.firstUse = sync.OnceFunc(func() { onFirstUse(c) })
-	return c
+// newDialContext calls onStart at that first use, with a function that ends the context sooner.
+func newDialContext(o *redis.Options, onStart func(end context.CancelCauseFunc)) dialContext {
+	ctx, end := context.WithCancelCause(untraced.Background)
+	limit := max(o.DialTimeout, 2*minLookup)
+	return dialContext{ctx, sync.OnceValue(func() time.Time {
+		time.AfterFunc(limit, func() { end(context.DeadlineExceeded) })
+		onStart(end)
+		return time.Now().Add(limit)
+	})}
 }
 
-func (c *dialContext) expireIn(limit time.Duration) {
-	time.AfterFunc(limit, func() { c.end(context.DeadlineExceeded) })
-}
+// Deadline implements [context.Context].
+func (c dialContext) Deadline() (time.Time, bool) { return c.start(), true }
 
 // Done implements [context.Context].
-func (c *dialContext) Done() <-chan struct{} {
-	c.firstUse()
+func (c dialContext) Done() <-chan struct{} {
+	c.start()
 	return c.Context.Done()
 }
 
-// Err returns what was passed to end, unlike that of an ordinary context.
-func (c *dialContext) Err() error { return context.Cause(c.Context) }
+// Err returns the cause of the end, unlike that of an ordinary context.
+func (c dialContext) Err() error { return context.Cause(c.Context) }

@@ -3,6 +3,7 @@ package lane
 import (
 	"context"
 	"net"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,10 +50,41 @@ func TestASentinelGetsNearlyAsLongAsTheClientAllows(t *testing.T) {
 	}
 }
 
-func TestAQuickFailureIsNoSilence(t *testing.T) {
-	o := &redis.Options{DialTimeout: time.Minute}
-	o.Dialer = func(context.Context, string, string) (net.Conn, error) { return nil, redis.Nil }
-	assert.False(t, sentinelIsSilent(o))
+func TestOnlyTheLateFailureOfALookupIsSilence(t *testing.T) {
+	for name, tc := range map[string]struct {
+		after  time.Duration
+		err    error
+		silent bool
+	}{
+		"a read times out":                  {after: 5 * time.Second, err: &net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}, silent: true},
+		"go-redis has given up by itself":   {after: time.Second, err: &net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}},
+		"the primary's machine is off":      {after: 5 * time.Second, err: &net.OpError{Op: "dial", Err: os.ErrDeadlineExceeded}},
+		"the primary's TLS handshake hangs": {after: 5 * time.Second, err: context.DeadlineExceeded},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			o := &redis.Options{DialTimeout: 5 * time.Second}
+			o.Dialer = func(ctx context.Context, _, _ string) (net.Conn, error) {
+				ctx.Done()
+				time.Sleep(tc.after)
+				return nil, tc.err
+			}
+			assert.Equal(t, tc.silent, sentinelIsSilent(o), name)
+		})
+	}
+}
+
+// With ContextTimeoutEnabled, the deadline ends the reads of a search, for which every other dial and Close wait.
+func TestADialForTheSentinelsHasTheDeadlineOfOtherDials(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx := newDialContext(&redis.Options{DialTimeout: 3 * time.Second}, func(context.CancelCauseFunc) {})
+		time.Sleep(time.Minute)
+		deadline, has := ctx.Deadline()
+		assert.True(t, has)
+		assert.Equal(t, 3*time.Second, time.Until(deadline))
+		<-ctx.Done()
+		assert.Zero(t, time.Until(deadline))
+		assert.ErrorIs(t, ctx.Err(), context.DeadlineExceeded)
+	})
 }
 
 func TestASentinelThatAnotherDialHasJustFoundIsNotLeft(t *testing.T) {
