@@ -18,7 +18,7 @@ import (
 )
 
 // parametersOfTheManual are those that it gives for the URL of a Sentinel.
-const parametersOfTheManual = "&read_timeout=2s&dial_timeout=2s"
+const parametersOfTheManual = "&read_timeout=2s&dial_timeout=2s&max_concurrent_dials=1"
 
 func sentinelURL(address string) string {
 	return "redis://" + address + "?master_name=" + redistest.Watched
@@ -48,6 +48,15 @@ func TestACommandOutlastsDroppedConnectionsToItsSentinel(t *testing.T) {
 	link := redistest.NewProxy(t, w.Sentinels[0].Addr())
 	outlasts(t, sentinelURL(link.Addr()), w.Servers[0], func() {
 		link.Forget()
+		require.NoError(t, w.Servers[0].Client(t).ClientKillByFilter(t.Context(), "TYPE", "normal").Err())
+	})
+}
+
+func TestACommandOutlastsAFrozenSentinel(t *testing.T) {
+	t.Parallel()
+	w := redistest.Sentinel(t, 1, 60_000)
+	outlasts(t, sentinelURL(w.Sentinels[0].Addr()), w.Servers[0], func() {
+		w.FreezeSentinelInUse(t)
 		require.NoError(t, w.Servers[0].Client(t).ClientKillByFilter(t.Context(), "TYPE", "normal").Err())
 	})
 }

@@ -59,10 +59,12 @@ func sentinelClient(a Address, o *redis.FailoverOptions) *redis.Client {
 	o.ContextTimeoutEnabled, o.DialerRetries, o.CredentialsProvider = true, 1, login.credentials
 	o.RouteByLatency, o.RouteRandomly = false, false // They only spread reads, and make this client panic.
 	addCertificates(o.TLSConfig, a.TLS)
-	// A dial that runs out of time while another one replaces a frozen Sentinel would discard the new one.
-	o.MaxConcurrentDials = cmp.Or(o.MaxConcurrentDials, 1)
+	dialLimit := cmp.Or(o.DialTimeout, ConnectWithin)
+	if o.DialTimeout == 0 && o.ReadTimeout == 0 { // Otherwise a longer DialTimeout could lengthen each search for a Sentinel.
+		allowForAFrozenSentinel(o)
+	}
 	o.Dialer = func(ctx context.Context, network, address string) (net.Conn, error) {
-		node := &redis.Options{DialTimeout: cmp.Or(o.DialTimeout, ConnectWithin), TLSConfig: forNode(o.TLSConfig, address)}
+		node := &redis.Options{DialTimeout: dialLimit, TLSConfig: forNode(o.TLSConfig, address)}
 		return redis.NewDialer(node)(ctx, network, address)
 	}
 	// go-redis has no provider for the password of the Sentinels, so a hook logs in. It runs too late for client_name.
@@ -78,6 +80,14 @@ func sentinelClient(a Address, o *redis.FailoverOptions) *redis.Client {
 		}
 	}
 	return login.watch(redis.NewFailoverClient(o))
+}
+
+// allowForAFrozenSentinel lets the client replace one within two read timeouts, without shortening any timeout.
+func allowForAFrozenSentinel(o *redis.FailoverOptions) {
+	// A dial that runs out of time while another one replaces the Sentinel would discard the new one.
+	o.DialTimeout = 4 * ConnectWithin
+	// Without an idle connection to the Sentinel, go-redis asks it once more while it blocks all other dials.
+	o.ConnMaxIdleTime = cmp.Or(o.ConnMaxIdleTime, -1)
 }
 
 // closeBriefly does not let a search for a Sentinel delay the exit. Close waits for every dial that is in one.

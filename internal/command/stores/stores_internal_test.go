@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/redis/go-redis/v9"
@@ -221,10 +222,17 @@ func TestPostgresPreparesNoStatementsUnlessTheURLSaysSo(t *testing.T) {
 	}
 }
 
-func TestAClientBehindSentinelDialsOnceAtATimeUnlessTheURLSaysOtherwise(t *testing.T) {
-	for given, want := range map[int]int{0: 1, 3: 3} {
-		c := sentinelClient(Address{}, &redis.FailoverOptions{MasterName: "main", MaxConcurrentDials: given})
-		assert.Equal(t, want, c.Options().MaxConcurrentDials)
+func TestAClientBehindSentinelKeepsTheTimesThatItsURLGives(t *testing.T) {
+	type times struct{ dial, read, idle time.Duration }
+	const s = time.Second
+	for given, want := range map[times]times{
+		{}:             {20 * s, 5 * s, -1},
+		{idle: s}:      {20 * s, 5 * s, s},
+		{dial: s}:      {s, 5 * s, 30 * time.Minute},
+		{read: 30 * s}: {5 * s, 30 * s, 30 * time.Minute},
+	} {
+		c := sentinelClient(Address{}, &redis.FailoverOptions{DialTimeout: given.dial, ReadTimeout: given.read, ConnMaxIdleTime: given.idle})
+		assert.Equal(t, want, times{c.Options().DialTimeout, c.Options().ReadTimeout, c.Options().ConnMaxIdleTime})
 		assert.NoError(t, c.Close())
 	}
 }

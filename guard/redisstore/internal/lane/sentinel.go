@@ -3,7 +3,6 @@ package lane
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"strings"
 	"sync"
@@ -30,11 +29,15 @@ const (
 	queuedAfter = 100 * time.Millisecond // A dial that begins later has waited for another one to replace the Sentinel.
 )
 
-// These errors appear in the log of go-redis, which takes only the first for the end of a context.
-var (
-	errLookupOverdue  = fmt.Errorf("redisstore: checking the Sentinel: %w", context.DeadlineExceeded)
-	errSilentSentinel = errors.New("redisstore: choosing another Sentinel, since the one in use has not answered in time")
-)
+// errSilentSentinel appears in the log of go-redis.
+var errSilentSentinel = errors.New("redisstore: choosing another Sentinel, since the one in use has not answered in time")
+
+// overdueError is a [context.DeadlineExceeded] that can be told from others. It wraps nothing, because go-redis
+// unwraps the error of a login.
+type overdueError struct{}
+
+func (overdueError) Error() string        { return "redisstore: the check of the Sentinel is overdue" }
+func (overdueError) Is(target error) bool { return target == context.DeadlineExceeded }
 
 // UsesSentinel reports whether rdb is a client of [redis.NewFailoverClient].
 func UsesSentinel(rdb redis.UniversalClient) bool {
@@ -79,13 +82,13 @@ func sentinelIsSilent(o *redis.Options) bool {
 	}
 	limit = max(limit-limit/10, minLookup)
 	ctx := newDialContext(o, func(end context.CancelCauseFunc) {
-		time.AfterFunc(limit, func() { end(errLookupOverdue) })
+		time.AfterFunc(limit, func() { end(overdueError{}) })
 	})
 	err := dial(ctx, o)
 	if primaryIsUnreachable := NeverSent(err); primaryIsUnreachable || ctx.Err() == nil {
 		return false
 	}
-	return errors.Is(err, errLookupOverdue) || errors.Is(err, os.ErrDeadlineExceeded) // The primary's TLS handshake gives neither.
+	return errors.Is(err, overdueError{}) || errors.Is(err, os.ErrDeadlineExceeded) // The primary's TLS handshake gives neither.
 }
 
 // leaveSentinel dials with a context that has ended, but neither by a cancellation nor by a deadline. Its requests

@@ -4,12 +4,16 @@ import (
 	"context"
 	"net"
 	"os"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
 // dialerAfter stands for that of go-redis. It waits for another dial, and then for a Sentinel that needs the time
@@ -111,4 +115,28 @@ func TestChecksOfASentinelTakeTurns(t *testing.T) {
 		assert.ErrorIs(t, l.replaceSilentSentinel(in(t, 2*time.Second), node), context.DeadlineExceeded)
 		assert.Equal(t, 4*time.Second, time.Since(began))
 	})
+}
+
+// go-redis reports silence in a different way for a dial, a login and a request.
+func TestEveryKindOfSilenceIsRecognizedInTheRealClient(t *testing.T) {
+	t.Parallel()
+	w := redistest.Sentinel(t, 1, 60_000)
+	frozen := func(_ *redistest.Links, inUse *redistest.Proxy) { inUse.Stall() }
+	var cases sync.WaitGroup
+	defer cases.Wait()
+	for name, silence := range map[string]func(*redistest.Links, *redistest.Proxy){"frozen": frozen, "off": (*redistest.Links).SwitchOff} {
+		for _, idleFor := range []time.Duration{time.Hour, time.Nanosecond} {
+			for _, retries := range []int{-1, 3} {
+				links, o := w.Links(t), w.Options()
+				redistest.AsInTheManual(o)
+				o.ConnMaxIdleTime, o.MaxRetries = idleFor, retries
+				rdb := links.Client(t, o)
+				require.NoError(t, rdb.Ping(t.Context()).Err())
+				silence(links, links.FirstChoice(t))
+				cases.Go(func() {
+					assert.True(t, sentinelIsSilent(rdb.Options()), "%s, ConnMaxIdleTime %v, MaxRetries %d", name, idleFor, retries)
+				})
+			}
+		}
+	}
 }
