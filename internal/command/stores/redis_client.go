@@ -82,15 +82,15 @@ func sentinelClient(a Address, o *redis.FailoverOptions) *redis.Client {
 	return login.watch(redis.NewFailoverClient(o))
 }
 
-// allowForAFrozenSentinel lets the client replace one within two read timeouts, without shortening any timeout.
+// allowForAFrozenSentinel lets the client replace such a Sentinel within two read timeouts. It shortens no timeout.
 func allowForAFrozenSentinel(o *redis.FailoverOptions) {
-	// A dial that runs out of time while another one replaces the Sentinel would discard the new one.
+	// A dial that runs out of time while another dial chooses a new Sentinel would discard that choice.
 	o.DialTimeout = 4 * ConnectWithin
 	// Without an idle connection to the Sentinel, go-redis asks it once more while it blocks all other dials.
 	o.ConnMaxIdleTime = cmp.Or(o.ConnMaxIdleTime, -1)
 }
 
-// closeBriefly does not let a search for a Sentinel delay the exit. Close waits for every dial that is in one.
+// closeBriefly does not let a search for a Sentinel delay the exit. The client's Close waits for all such searches.
 func closeBriefly(c redis.UniversalClient) {
 	closed := make(chan struct{})
 	go func() {

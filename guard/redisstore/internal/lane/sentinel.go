@@ -63,7 +63,7 @@ func (l *lane) replaceSilentSentinel(ctx context.Context, node *redis.Client) er
 	return ctx.Err()
 }
 
-// checkSentinel is replaceSilentSentinel for a timer, of a lane that [UsesSentinel].
+// checkSentinel runs replaceSilentSentinel when the timer [flight.lookup] fires.
 func (l *lane) checkSentinel() {
 	defer storekit.Recover(Panicked, new(error))
 	ctx, cancel := context.WithTimeout(untraced.Background, usualSilence)
@@ -85,10 +85,12 @@ func sentinelIsSilent(o *redis.Options) bool {
 		time.AfterFunc(limit, func() { end(overdueError{}) })
 	})
 	err := dial(ctx, o)
-	if primaryIsUnreachable := NeverSent(err); primaryIsUnreachable || ctx.Err() == nil {
+	primaryIsUnreachable, endedInTime := NeverSent(err), ctx.Err() == nil
+	if primaryIsUnreachable || endedInTime {
 		return false
 	}
-	return errors.Is(err, overdueError{}) || errors.Is(err, os.ErrDeadlineExceeded) // The primary's TLS handshake gives neither.
+	// A hanging TLS handshake with the primary fails with a plain context.DeadlineExceeded, which is neither of these.
+	return errors.Is(err, overdueError{}) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // leaveSentinel dials with a context that has ended, but neither by a cancellation nor by a deadline. Its requests
@@ -126,7 +128,7 @@ type dialContext struct {
 	start func() (deadline time.Time)
 }
 
-// newDialContext calls onStart at that first use, with a function that ends the context sooner.
+// newDialContext returns a context that calls onStart at its first use. onStart gets a function that ends it sooner.
 func newDialContext(o *redis.Options, onStart func(end context.CancelCauseFunc)) dialContext {
 	ctx, end := context.WithCancelCause(untraced.Background)
 	limit := max(o.DialTimeout, 2*minLookup)
