@@ -98,7 +98,7 @@ func (c *call) publish(l Lease, d *coolDown) error {
 		if unsure { // If the renewal fails the release shows why.
 			_, _ = g.store.Renew(ctx, l)
 		}
-		last = g.store.Release(ctx, l)
+		last = g.store.Release(c.listenForWaiters(ctx), l)
 		if unsure && errors.Is(last, ErrLost) {
 			return c.confirmValue(ctx, l)
 		}

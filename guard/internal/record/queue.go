@@ -43,6 +43,9 @@ func (r *Record) enqueue(p Party, held *guard.HeldError, now time.Time, limits L
 		}
 		r.Queue = append(r.Queue, &Waiter{Party: p, Slack: limits.Slack})
 	}
+	if len(r.Holders) > 0 && r.Holders[0].Permits == 0 {
+		r.Holders[0].Waited = true
+	}
 	w := r.Queue[at]
 	w.Until, w.Called = now.Add(max(held.RetryIn, limits.Refused)+waiterGrace+w.Slack), false
 	if held.RetryIn == 0 { // The name is free, and it is the turn of a waiter that may be dead.

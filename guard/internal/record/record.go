@@ -59,6 +59,7 @@ type Holder struct {
 	ID       fence.Token `json:"id,omitzero"`       // It stands for the token of a shared holder, which need not be unique.
 	Since    time.Time   `json:"since"`
 	Keep     bool        `json:"-"`
+	Waited   bool        `json:"-"` // Another owner has queued behind this exclusive grant.
 	Foreign  bool        `json:"-"` // Another program holds the name.
 }
 

@@ -1,8 +1,10 @@
 -- Gives a name back, or abandons an owner, and calls the next one.
 -- ARGV 1 owner  2 trace|label  3 '1' = an acquire of this owner may still be on its way
 --      4 the name stays taken for this long, ms, or 0  5 what others are told meanwhile: '' or "=" and a result
--- "D" done    "N" it was over    "O" another has the name alone    Both are followed by " forced" after a break.
+-- "D" done    "D waited" done, and somebody has queued behind the lease
+-- "N" it was over    "O" another has the name alone    Both are followed by " forced" after a break.
 local mine = false
+local done = v and string.sub(v, 1, 1) == '+' and 'D waited' or 'D'
 if v then
   mine = string.sub(v, 2, 24) == own .. '|'
   if mine and ARGV[4] ~= '0' then
@@ -34,4 +36,4 @@ if busy > ms then
   local w = first()
   if w and (fits(w[2]) or mine and ARGV[4] ~= '0') then call(w) end -- or it learns what rests there
 end
-return say(mine and 'D' or (v and 'O' or 'N') .. (forced and ' forced' or ''))
+return say(mine and done or (v and 'O' or 'N') .. (forced and ' forced' or ''))

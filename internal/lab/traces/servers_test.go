@@ -6,6 +6,7 @@ import (
 	"context"
 	"database/sql"
 	"testing"
+	"time"
 
 	"github.com/XSAM/otelsql"
 	_ "github.com/go-sql-driver/mysql"
@@ -24,6 +25,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/mysqlstore"
 	"github.com/holdfast-go/holdfast/guard/pgstore"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
+	"github.com/holdfast-go/holdfast/guard/redlock"
 	"github.com/holdfast-go/holdfast/internal/testenv/etcd"
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
@@ -42,6 +44,25 @@ func redisServer(t *testing.T, tracers trace.TracerProvider) func() guard.Store 
 		client := redistest.ClientAt(t, address, redistest.Unhurried)
 		require.NoError(t, redisotel.InstrumentTracing(client, redisotel.WithTracerProvider(tracers)))
 		store, err := redisstore.New(client)
+		require.NoError(t, err)
+		return store
+	}
+}
+
+func redlockServers(t *testing.T, _ trace.TracerProvider) func() guard.Store {
+	t.Helper()
+	servers := redistest.NodesWithClock(t, 3, -2*time.Minute)
+	for _, server := range servers {
+		server.SetClock(0) // This ends the restart grace.
+	}
+	return func() guard.Store {
+		var nodes []guard.Store
+		for _, server := range servers {
+			node, err := redisstore.New(redistest.ClientAt(t, server.Addr(), redistest.Unhurried))
+			require.NoError(t, err)
+			nodes = append(nodes, node)
+		}
+		store, err := redlock.New(nodes)
 		require.NoError(t, err)
 		return store
 	}

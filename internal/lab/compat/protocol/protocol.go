@@ -24,6 +24,9 @@ const (
 	// Increment adds one to the value saved beside Name. Just before its write is sent it reports
 	// [Event.Entered] and blocks until Leave.
 	Increment Op = "increment"
+
+	// DoObserved is Do with an observer, and reports Outcome.Blocked in [Event.Count].
+	DoObserved Op = "do-observed"
 )
 
 // Request starts a call. Calls run concurrently.
@@ -51,7 +54,7 @@ type Event struct {
 
 	Error          string
 	Value          string   // from Remember
-	Count          int      // from Increment: the new value, or 0 if the write was not confirmed
+	Count          int      // from Increment: the new value, or 0 if the write was not confirmed; see also DoObserved
 	Stale          bool     // from Write: the fence refused the grant
 	Holders, Queue []string // from Inspect: the labels of replicas
 
