@@ -78,15 +78,21 @@ func (c *call) enter(took time.Duration, blocker *guard.Blocker) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.entered = true
-	outcome := guard.ResultAcquired
-	if c.waited {
-		outcome = guard.ResultAfterWait
-	}
+	outcome := c.grantOutcome()
 	record(c, c.o.acquire, took, c.class, outcome, "")
 	if !c.lost {
 		c.lease = c.add(c.o.leases, 1)
 	}
 	c.waitEnded(guard.Outcome{Result: outcome, Blocker: blocker})
+}
+
+// grantOutcome is the outcome of a call that got the lock. Unlike guard.Outcome.Result, it counts only a wait for a
+// holder, so that the end of an outage is not taken for contention.
+func (c *call) grantOutcome() string {
+	if c.waited {
+		return guard.ResultAfterWait
+	}
+	return guard.ResultAcquired
 }
 
 // lose ends the lease before the call ends. It may overtake enter.
@@ -107,6 +113,7 @@ func (c *call) end(out guard.Outcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.entered {
+		out.Result = c.grantOutcome()
 		record(c, c.o.hold, out.HeldFor, c.class, "", out.ErrorType)
 	} else {
 		c.refused(out)

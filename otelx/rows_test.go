@@ -44,6 +44,19 @@ func TestEverySituationHasItsSpansAndMetrics(t *testing.T) {
 			metrics: []string{"acquire.duration outcome=acquired_after_wait n=1 sum=250ms", "hold.duration n=1 sum=500ms"},
 		},
 		{
+			name: "acquired after an outage",
+			do: func(t *testing.T, s *scene) {
+				s.acquire = func(context.Context, guard.Request) (guard.Lease, error) {
+					s.acquire = nil
+					return guard.Lease{}, broken()
+				}
+				require.NoError(t, guard.Do(t.Context(), s.name(), sleep(500*time.Millisecond)))
+			},
+			policy:  []guard.Option{guard.Backoff(retry.Constant(time.Second))},
+			spans:   []string{"lock order Unset outcome=acquired attempts=2"},
+			metrics: []string{"acquire.duration outcome=acquired n=1 sum=1.001s", "hold.duration n=1 sum=500ms"},
+		},
+		{
 			name: "try while held",
 			do: func(t *testing.T, s *scene) {
 				s.rival(t, time.Minute)
