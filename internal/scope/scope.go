@@ -33,6 +33,16 @@ type LockedKey struct{ Key }
 // Locked reports whether ctx is that of work under a lock of any kind, even if its lease is over.
 func Locked(ctx context.Context) bool { return ctx.Value(LockedKey{}) != nil }
 
+// LostKey is the key under which package guard answers [Lost].
+type LostKey struct{ Key }
+
+// Lost reports whether a lock that ctx is under has lost its lease, even if ctx had ended before or cannot end.
+// A shutdown that only cancels the work is no loss.
+func Lost(ctx context.Context) bool {
+	lost, _ := ctx.Value(LostKey{}).(bool)
+	return lost
+}
+
 // GaveUpKey is the key under which package guard offers the flag that [NoteGaveUp] sets.
 type GaveUpKey struct{ Key }
 

@@ -43,7 +43,8 @@ type problem struct {
 //
 // A fence.ErrStale gives 412 if the refused token came with r (see [Presented]) or err matches
 // [ErrBadRequest] too. Otherwise it counts as a lost lease, and so does a context that ended
-// because the lease was lost. Unknown errors give 500. Inside a handler that runs under a lock,
+// because the lease was lost. Unknown errors give 500, with the code lost if r is under a lock whose
+// lease was lost. Inside a handler that runs under a lock,
 // errors that normally give 409 or 503 give 500 too: those statuses promise that the request was
 // not processed, but the handler has already begun. The same is true under [Track] once any work of
 // the request has begun under a lock.
@@ -96,7 +97,7 @@ func problemOf(r *http.Request, err error) problem {
 		if cutByShutdown || errors.Is(err, guard.ErrClosed) || errors.Is(err, noResponseError{}) {
 			return outcomeUnknown
 		}
-		return problem{docs + "guard#ErrLost", "Lock lost", http.StatusInternalServerError, lostDetail, "lost", 0}
+		return lockLost
 	case errors.Is(err, ErrKeyReused):
 		return problem{docs + "middleware/httpguard#ErrKeyReused", "Idempotency-Key reused", http.StatusUnprocessableEntity,
 			"This key was used with another method, path, query or body. The request was not processed.", "key_reused", 0}
@@ -111,7 +112,7 @@ func problemOf(r *http.Request, err error) problem {
 	case gone && r.Context().Err() != nil:
 		return problem{Status: statusClientGone}
 	case begun(r):
-		return mistake(err)
+		return internalError(r, err)
 	case errors.Is(err, guard.ErrHeld):
 		return problem{docs + "guard#ErrHeld", "Locked", http.StatusConflict,
 			"Another request holds the lock. This one was not processed and may be sent again.", "contended", retryIn(err)}
@@ -120,12 +121,13 @@ func problemOf(r *http.Request, err error) problem {
 	case errors.Is(err, guard.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
 		return storeUnavailable
 	}
-	return mistake(err)
+	return internalError(r, err)
 }
 
 const lostDetail = "The request was processed, but its lock was lost before the end. The outcome is unknown."
 
 var (
+	lockLost       = problem{docs + "guard#ErrLost", "Lock lost", http.StatusInternalServerError, lostDetail, "lost", 0}
 	outcomeUnknown = problem{docs + "guard#ErrLost", "Outcome unknown", http.StatusInternalServerError,
 		"The request was cut short after its processing had begun. The outcome is unknown.", "lost", 0}
 	storeUnavailable = problem{docs + "guard#ErrUnavailable", "Store unavailable", http.StatusServiceUnavailable,
@@ -134,7 +136,8 @@ var (
 		"The server is shutting down. The request was not processed and may be sent again.", "closed", time.Second}
 )
 
-func mistake(err error) problem {
+// internalError is the problem for an error that has no status of its own.
+func internalError(r *http.Request, err error) problem {
 	p := problem{"about:blank", http.StatusText(http.StatusInternalServerError), http.StatusInternalServerError,
 		"The server cannot process this request.", "other", 0}
 	switch {
@@ -144,8 +147,17 @@ func mistake(err error) problem {
 		p.Type, p.Code = docs+"guard#ErrUnsupported", "unsupported"
 	case errors.Is(err, guard.ErrInvalid):
 		p.Type, p.Code = docs+"guard#ErrInvalid", "invalid"
+	case leaseWasLost(r.Context()): // Drivers often report the cancellation in an error of their own.
+		return lockLost
 	}
 	return p
+}
+
+// leaseWasLost reports whether a lease that ctx is under was lost, or has ended ctx. A shutdown leaves the lease standing.
+func leaseWasLost(ctx context.Context) bool {
+	cause := context.Cause(ctx)
+	endedByLoss := errors.Is(cause, guard.ErrLost) && !errors.Is(cause, guard.ErrClosed)
+	return endedByLoss || scope.Lost(ctx)
 }
 
 // begunKey leads to a bool, or under [Track] to a *trackedWork.
