@@ -5,9 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/cenkalti/backoff/v4"
-
 	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/internal/backoffmark"
 )
 
 // Verdict says how work has ended. See [Classify].
@@ -65,8 +64,7 @@ func fromOwnLimit(err error) bool {
 // declaredFailure reports whether the work has marked an error of its own with retry.Permanent.
 func declaredFailure(err error) bool {
 	defer func() { _ = recover() }() // See cutShort.
-	_, marked := errors.AsType[*backoff.PermanentError](err)
-	return marked && !cutShort(err)
+	return backoffmark.In(err) && !cutShort(err)
 }
 
 // overran returns the loss by MaxHold that err is about, or nil.

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/cenkalti/backoff/v4"
+
+	"github.com/holdfast-go/holdfast/internal/backoffmark"
 )
 
 // Permanent marks err as one that no further attempt would mend: [Do] and
 // [Value] return at once. It returns nil for nil. The mark is that of
-// backoff/v4.
+// backoff/v4. The Permanent of backoff/v5 counts wherever this one does.
 //
 // For guard.Classify the mark says that the work has failed by itself, whatever outage it met on the way.
 // Do and Value remove the mark, so apply it to what the work itself returns.
@@ -59,8 +61,8 @@ func Value[T any](ctx context.Context, p Policy, fn func(context.Context) (T, er
 		if value, err = fn(ctx); err == nil {
 			return value, nil
 		}
-		if _, final := errors.AsType[*backoff.PermanentError](err); final {
-			return value, unmarked(err)
+		if backoffmark.In(err) {
+			return value, backoffmark.Strip(err)
 		}
 		if IsPermanent(err) {
 			return value, err
@@ -85,18 +87,6 @@ func Wrap[In, Out any](p Policy, fn func(context.Context, In) (Out, error)) func
 	}
 	return func(ctx context.Context, in In) (Out, error) {
 		return Value(ctx, p, func(ctx context.Context) (Out, error) { return fn(ctx, in) })
-	}
-}
-
-// unmarked is err without the marks on its outside. Marks further in cannot be
-// taken off without losing what err says.
-func unmarked(err error) error {
-	for {
-		mark, is := err.(*backoff.PermanentError) //nolint:errorlint // see above
-		if !is {
-			return err
-		}
-		err = mark.Err
 	}
 }
 

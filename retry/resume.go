@@ -1,11 +1,12 @@
 package retry
 
 import (
-	"errors"
 	"math"
 	"time"
 
 	"github.com/cenkalti/backoff/v4"
+
+	"github.com/holdfast-go/holdfast/internal/backoffmark"
 )
 
 // Pause returns how long [Do] would wait after that many failed attempts, or [Stop]. The last
@@ -13,7 +14,7 @@ import (
 // over processes, which cannot share a [Backoff]. Of the limits on time, it knows [Policy.Elapsed]
 // and the MaxElapsedTime of backoff/v4 unless another backoff wraps that.
 func (p Policy) Pause(failures int, elapsed time.Duration, err error) time.Duration {
-	if _, final := errors.AsType[*backoff.PermanentError](err); final || IsPermanent(err) {
+	if backoffmark.In(err) || IsPermanent(err) {
 		return Stop
 	}
 	run := p.start()
