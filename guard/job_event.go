@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 // JobObserver is an [Observer] that also watches the jobs of package job. Job must not block.
@@ -30,7 +32,7 @@ const (
 	JobAbandoned JobKind = "abandoned"
 
 	JobChecked JobKind = "checked" // The record was read or written; Next and LastSuccess are set.
-	JobBlocked JobKind = "blocked" // This replica cannot tell what is due, or cannot run it; Err is set.
+	JobBlocked JobKind = "blocked" // This replica cannot tell what is due, run it or record its outcome, as after a lost lock; Err is set.
 	JobStopped JobKind = "stopped" // job.Run has returned on this replica, or job.Forget has succeeded.
 )
 
@@ -81,7 +83,11 @@ func (l *logger) Job(ctx context.Context, e JobEvent) {
 		level = slog.LevelDebug
 	case JobDied:
 		msg = "job interrupted"
-	case JobFailed, JobMissed, JobAbandoned, JobBlocked:
+	case JobBlocked:
+		if runs.LostLock(e.Err, e.Name) {
+			msg = "job lost its lock"
+		}
+	case JobFailed, JobMissed, JobAbandoned:
 	}
 	l.write(ctx, level, msg, func() []slog.Attr {
 		attrs := attrsOf(e.Call, 0, e.Err)

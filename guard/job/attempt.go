@@ -90,6 +90,9 @@ func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.T
 		r.remember(ended) // If the store has lost the record, this replica alone knows the outcome.
 		r.known.unsaved = true
 		unsaved = fmt.Errorf("job: the outcome of %q is not recorded: %w", r.name, unsaved)
+		if !guard.Holds(ctx, r.name) {
+			unsaved = runs.MarkLockLost(unsaved, r.about.Name)
+		}
 		if o.err != nil && !overran(ctx) { // No other replica can report this error and its stack.
 			guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobBlocked, Err: errors.Join(unsaved, o.err)})
 		}
@@ -155,9 +158,27 @@ func (r *replica) judge(ctx context.Context, err error) outcome {
 		return o
 	}
 	if cause := guard.Cause(ctx); cause != nil && !errors.Is(err, cause) {
-		o.err = fmt.Errorf("%w: %w", cause, err)
+		o.err = &cutShortError{cause, err}
 	}
 	return o
+}
+
+// cutShortError is the error of a job's function, behind what has cut its run short.
+type cutShortError struct{ cause, own error }
+
+func (e *cutShortError) Unwrap() []error { return []error{e.cause, e.own} }
+
+// Error does not repeat the end of the cause if the function's error begins with it. That happens if the function
+// has wrapped the cause with %v, or if several of its calls have met a closed Guard.
+func (e *cutShortError) Error() string {
+	cause, own := fmt.Sprint(e.cause), fmt.Sprint(e.own) // Unlike Error, Sprint survives a typed nil.
+	for _, overlap := range []string{cause, guard.ErrClosed.Error()} {
+		rest, repeats := strings.CutPrefix(own, overlap)
+		if repeats && strings.HasSuffix(cause, overlap) {
+			return cause + rest
+		}
+	}
+	return cause + ": " + own
 }
 
 // stopped reports whether this replica is in an orderly stop. A deadline is none, and neither is

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 // jobObserver follows the locks that package job takes, and logs what goes wrong.
@@ -84,6 +85,10 @@ func (o *jobObserver) Job(ctx context.Context, e guard.JobEvent) {
 		}
 		o.log("%q missed %d of its runs, the last one due at %s", e.Name, e.Missed, due)
 	case guard.JobBlocked:
+		if runs.LostLock(e.Err, e.Name) {
+			o.log("%q lost its lock: %v", e.Name, jobError{e.Err})
+			return
+		}
 		o.log("%q is blocked, still trying: %v", e.Name, jobError{e.Err})
 	}
 }

@@ -135,6 +135,14 @@ func TestJobCountsALostLockAgainstItsLimitButNoSignal(t *testing.T) {
 	assert.Zero(t, f.shell("exit 1", f.once()...).End())
 }
 
+func TestJobSaysThatItLostItsLock(t *testing.T) {
+	f := newFleet(t)
+	p := f.shell(`"$SELF" unlock "$HOLDFAST_NAME" --token $HOLDFAST_TOKEN; exit 3`, f.once("--max-interruptions=1")...)
+	p.End()
+	assert.Regexp(t, `lost its lock: the outcome of .* is not recorded.*exit code 3`, p.Err.String())
+	assert.NotContains(t, p.Err.String(), "is blocked")
+}
+
 func TestJobAtMostOnceIsNotRepeated(t *testing.T) {
 	f := newFleet(t)
 	p := f.shell(blocks, f.once("--at-most-once")...)
