@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,11 +23,14 @@ const checkUsage = `usage: holdfast check [flags]
 
 Says whether a store is fit for locks, and what to change. It takes a lock with a name
 of its own, and looks at version, rights, eviction, persistence, replicas, clock and
-schema, as far as the store has them.
+schema, as far as the store has them. On a database it also tries to write to the
+table of fences, and rolls that back. Trouble with that table is a note, which
+changes no exit code.
 
 Flags:
-  --json     one object per finding: status, server, topic, text, advice, error
-  --strict   exit with 1 after a warning, too
+  --json            one object per finding: status, server, topic, text, advice, error
+  --strict          exit with 1 after a warning, too
+  --fence-table T   default holdfast_fence, in --schema if that is given
 
 Exit codes:
   0    the store is fit, perhaps with warnings
@@ -38,6 +42,7 @@ Exit codes:
 type checkOptions struct {
 	store        stores.Config
 	json, strict bool
+	fenceTable   string
 }
 
 func (o *checkOptions) flags() *flag.FlagSet {
@@ -45,6 +50,7 @@ func (o *checkOptions) flags() *flag.FlagSet {
 	o.store.Flags(f)
 	f.BoolVar(&o.json, "json", false, "")
 	f.BoolVar(&o.strict, "strict", false, "")
+	f.StringVar(&o.fenceTable, "fence-table", defaultFenceTable, "")
 	return f
 }
 
@@ -54,7 +60,8 @@ func CheckFlags() *flag.FlagSet { return new(checkOptions).flags() }
 // Check runs "holdfast check" with args and returns the exit code.
 func Check(args []string) int {
 	var o checkOptions
-	if err := cli.ParseOnlyFlags(o.flags(), args); err != nil {
+	flags := o.flags()
+	if err := cli.ParseOnlyFlags(flags, args); err != nil {
 		return cli.Explain("check", checkUsage, err)
 	}
 	store, err := stores.Open(o.store)
@@ -62,28 +69,44 @@ func Check(args []string) int {
 		return cli.Fail(os.Stderr, cli.Usage, "check: %v", err)
 	}
 	defer store.Close()
+	fences, err := o.newFenceCheck(store, cli.Given(flags)["fence-table"])
+	if err != nil {
+		return cli.Fail(os.Stderr, cli.Usage, "check: %v", err)
+	}
 	ctx, stop := cli.Interruptible(context.Background())
 	defer stop()
 	ctx, cancel := context.WithTimeoutCause(ctx, 30*time.Second, errors.New("no answer within 30 s"))
 	defer cancel()
 	checker, _ := guard.As[guard.Checker](store.Locks)
 	found := checker.Diagnose(ctx)
+	lines := make([]finding, len(found))
+	for i, f := range found {
+		lines[i] = describe(f)
+	}
+	if fences != nil && reached(found) {
+		lines = append(lines, fences.run(ctx)...)
+	}
 	if code, interrupted := cli.Interrupted(ctx); interrupted {
 		return code
 	}
-	return o.report(found)
-}
-
-func (o *checkOptions) report(found guard.Findings) int {
-	var warned, reached bool
-	for _, f := range found {
-		warned, reached = warned || f.Advice != "", reached || f.Err == nil || f.Topic != "connection"
-		if err := describe(f).write(o.json); err != nil {
+	for _, line := range lines {
+		if err := line.write(o.json); err != nil {
 			return cli.Fail(os.Stderr, cli.Failed, "check: %v", err)
 		}
 	}
+	return o.conclude(found)
+}
+
+// reached reports whether any server has answered.
+func reached(found guard.Findings) bool {
+	return slices.ContainsFunc(found, func(f guard.Finding) bool { return f.Err == nil || f.Topic != "connection" })
+}
+
+// conclude prints the verdict on the store, and returns the exit code.
+func (o *checkOptions) conclude(found guard.Findings) int {
+	warned := slices.ContainsFunc(found, func(f guard.Finding) bool { return f.Advice != "" })
 	switch {
-	case !reached:
+	case !reached(found):
 		return cli.Fail(os.Stderr, cli.Unavailable, "check: the store could not be examined")
 	case found.Err() != nil:
 		return cli.Fail(os.Stderr, cli.Failed, "check: the store is not fit for locks")

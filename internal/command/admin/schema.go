@@ -34,7 +34,7 @@ Exit codes:
   69   the database could not be asked, or refused
 ` + stores.Help
 
-const postgres = "postgres"
+const postgres, defaultFenceTable = "postgres", "holdfast_fence"
 
 var dialectNames = map[string]string{"": postgres, "postgresql": postgres, "mariadb": "mysql", "sqlite3": "sqlite"}
 
@@ -49,7 +49,7 @@ func (o *schemaOptions) flags() *flag.FlagSet {
 	o.store.Flags(f)
 	f.BoolVar(&o.apply, "apply", false, "")
 	f.StringVar(&o.only, "only", "", "")
-	f.StringVar(&o.table, "fence-table", "holdfast_fence", "")
+	f.StringVar(&o.table, "fence-table", defaultFenceTable, "")
 	f.StringVar(&o.dialect, "dialect", "", "")
 	return f
 }
@@ -129,14 +129,20 @@ func (o *schemaOptions) script(store *stores.Store) (script string, err error) {
 	if err != nil || o.only == "locks" {
 		return script, err
 	}
-	if o.store.Schema != "" && !strings.Contains(o.table, ".") {
-		o.table = o.store.Schema + "." + o.table
-	}
+	o.table = inSchema(o.store.Schema, o.table)
 	fences, err := sqlfence.New(sqlfence.Dialect(o.dialect), o.table)
 	if err != nil {
 		return "", err
 	}
 	return script + strings.TrimRight(fences.Schema(), ";\n") + ";\n", nil
+}
+
+// inSchema returns table with its schema, unless it has one already or schema is empty.
+func inSchema(schema, table string) string {
+	if schema == "" || strings.Contains(table, ".") {
+		return table
+	}
+	return schema + "." + table
 }
 
 // refuseSecondTable fails if CREATE TABLE would add a table that another schema already has.

@@ -40,6 +40,7 @@ func openMySQL(_ Config, addresses []Address) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+	database := mysqlDatabase(mysqlDriver(*config, addresses[0].Secret()))
 	config.MultiStatements = true
 	withDB := func(use func(*sql.DB) error) error {
 		db := sql.OpenDB(mysqlDriver(*config, addresses[0].Secret()))
@@ -47,7 +48,7 @@ func openMySQL(_ Config, addresses []Address) (*Store, error) {
 		return use(db)
 	}
 	return &Store{
-		Locks: store, Close: func() { _ = store.Close() }, Dialect: "mysql",
+		Locks: store, Close: func() { _ = store.Close() }, Dialect: "mysql", Database: database,
 		Exec: func(ctx context.Context, script string) error {
 			return withDB(func(db *sql.DB) error { _, err := db.ExecContext(ctx, script); return err })
 		},

@@ -71,6 +71,9 @@ type Store struct {
 	Dialect string
 	Exec    func(ctx context.Context, script string) error
 
+	// Database is unset unless the store is a database.
+	Database *Database
+
 	// Migrate creates or updates the table for locks. It is unset if a script does that.
 	Migrate func(context.Context) error
 
