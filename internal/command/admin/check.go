@@ -79,9 +79,9 @@ func Check(args []string) int {
 	defer cancel()
 	checker, _ := guard.As[guard.Checker](store.Locks)
 	found := checker.Diagnose(ctx)
-	lines := make([]finding, len(found))
-	for i, f := range found {
-		lines[i] = describe(f)
+	lines := make([]finding, 0, len(found)+1)
+	for _, f := range found {
+		lines = append(lines, describe(f))
 	}
 	if fences != nil && reached(found) {
 		lines = append(lines, fences.run(ctx)...)

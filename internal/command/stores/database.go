@@ -47,7 +47,7 @@ func mysqlDatabase(connector driver.Connector) *Database {
 		connector: connector,
 		// information_schema would show a table without rights as missing.
 		HasTable: func(ctx context.Context, db *sql.DB, table string) (bool, error) {
-			_, err := db.ExecContext(ctx, "SHOW COLUMNS FROM "+table)
+			_, err := db.ExecContext(ctx, "SHOW COLUMNS FROM "+table) //nolint:gosec // A name cannot be a parameter, and the caller has validated it.
 			if is(err, noTable) || is(err, noDatabase) {
 				return false, nil
 			}
