@@ -100,6 +100,7 @@ func TestTheErrorOfAnInterruptedRunSaysOnceThatTheGuardIsClosed(t *testing.T) {
 				m, other := f.member(), f.member()
 				taken, err := guard.Acquire(t.Context(), other.locks.Name("row"))
 				require.NoError(t, err)
+				defer func() { assert.NoError(t, taken.Release()) }()
 				var own error
 				done := make(chan error)
 				go func() {
@@ -115,7 +116,6 @@ func TestTheErrorOfAnInterruptedRunSaysOnceThatTheGuardIsClosed(t *testing.T) {
 				require.ErrorIs(t, err, own)
 				require.ErrorIs(t, err, guard.ErrClosed)
 				assert.Equal(t, row.want, f.status().Runs[0].Error)
-				require.NoError(t, taken.Release())
 			})
 		})
 	}

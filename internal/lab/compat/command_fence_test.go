@@ -2,6 +2,8 @@ package compat_test
 
 import (
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -15,6 +17,11 @@ import (
 
 // checkLine is one object of "holdfast check --json".
 type checkLine struct{ Status, Topic, Text, Advice, Error string }
+
+// plainOperator has the command without etcd, which is also built with -short.
+func plainOperator(t *testing.T) operator {
+	return operator{t, []string{"PATH=" + filepath.Dir(current.commandBinary(t)) + ":" + os.Getenv("PATH")}}
+}
 
 // fenceLine returns what "holdfast check --strict" says about fences, which must not change its exit code.
 func (o operator) fenceLine(flags string) (found checkLine) {
@@ -44,8 +51,8 @@ const (
 )
 
 func TestCheckNotesAFenceThatAPostgresUserCannotWrite(t *testing.T) {
-	url := postgres.Start(t)
-	admin := newOperator(t).with("HOLDFAST_STORE=" + url)
+	url := postgres.Start(t, "fsync=on") // Otherwise --strict has a warning.
+	admin := plainOperator(t).with("HOLDFAST_STORE=" + url)
 	app := admin.with("HOLDFAST_STORE=" + strings.Replace(url, "postgres@", "app@", 1))
 	execute := func(statements ...string) { sqltest.Open(t, "pgx", url, statements...) }
 	admin.succeeds("holdfast schema --apply --only locks")
@@ -76,7 +83,7 @@ func TestCheckNotesAFenceThatAPostgresUserCannotWrite(t *testing.T) {
 
 func TestCheckNotesAFenceThatAMySQLUserCannotWrite(t *testing.T) {
 	server := mysqlserver.Use(t, mysqlserver.MariaDB)
-	admin := newOperator(t).with("HOLDFAST_STORE=" + mysqlURL(server, mysqlserver.User))
+	admin := plainOperator(t).with("HOLDFAST_STORE=" + mysqlURL(server, mysqlserver.User))
 	app := admin.with("HOLDFAST_STORE=" + mysqlURL(server, "app"))
 	execute := func(statements ...string) { sqltest.Open(t, "mysql", server.DSN(), statements...) }
 	admin.succeeds("holdfast schema --apply --only locks")
@@ -95,7 +102,7 @@ func TestCheckNotesAFenceThatAMySQLUserCannotWrite(t *testing.T) {
 }
 
 func TestCheckRefusesAFenceTableThatItCannotTest(t *testing.T) {
-	o := newOperator(t)
+	o := plainOperator(t)
 	for flags, want := range map[string]string{
 		"--store postgres://app@localhost:1/shop --fence-table 'a; DROP TABLE b'": "is no name for a table",
 		"--store localhost:1 --fence-table marks":                                 "needs a store on PostgreSQL or MySQL",
