@@ -68,15 +68,19 @@ func TestAJobWhoseLockRunsOutWhileItSavesItsOutcomeIsLoggedAsThat(t *testing.T) 
 	})
 }
 
-func TestAJobThatKeepsItsLockIsBlockedEvenIfALockInsideWasLost(t *testing.T) {
+func TestAJobThatKeepsItsLockIsBlockedEvenIfAJobInsideLostItsLock(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		m, log := f.logged()
+		other := f.member()
+		inner := other.locks.Name("row")
 		caller, cancel := context.WithTimeout(t.Context(), 10*time.Second) // The replica then stops trying to save.
 		defer cancel()
 		err := job.RunNow(caller, m.name, func(ctx context.Context, _ time.Time) error {
 			m.noSave.Store(true)
-			inner := m.locks.Name("row")
-			return guard.Do(ctx, inner, func(context.Context) error { return f.memory().Lose(inner) })
+			return job.RunNow(ctx, inner, func(context.Context, time.Time) error {
+				other.cut.Store(true) // The inner job cannot record its outcome under a new lease either.
+				return f.memory().Lose(inner)
+			})
 		})
 		require.ErrorIs(t, err, guard.ErrLost)
 		assert.Regexp(t, `msg="job blocked" lock=report error=.*lease on \\"row\\"`, log.String())

@@ -97,6 +97,12 @@ func TestAnUnknownErrorGivesLostOnlyIfTheOwnLeaseWasLost(t *testing.T) {
 			<-ctx.Done()
 			return ctx
 		}},
+		{"the lease has run out at this very moment", "lost", func(ctx context.Context, l losing) context.Context {
+			l.store.SetOutage(true)
+			defer l.store.SetOutage(false)
+			time.Sleep(time.Until(guard.Until(time.Now(), 30*time.Second)))
+			return ctx
+		}},
 		{"a lock inside the handler is lost", "other", func(ctx context.Context, l losing) context.Context {
 			require.ErrorIs(l.t, guard.Do(ctx, l.Name("stock"), func(context.Context) error { l.lose("stock"); return nil }), guard.ErrLost)
 			return ctx
