@@ -48,10 +48,12 @@ func (c *fenceCheck) run(ctx context.Context) []finding {
 	switch {
 	case err == nil:
 		return []finding{describe(guard.Finding{Topic: "fence", Text: "this user can write to the table " + c.table})}
+	case c.database.IsDenial(err):
+		return c.note("the table %s exists, but this user cannot write to it", err)
 	case ctx.Err() != nil:
 		return c.note("the table %s could not be tested", fmt.Errorf("no answer within %v", fenceWithin))
 	}
-	return c.note("the table %s exists, but this user cannot write to it", err)
+	return c.note("the table %s exists, but a write to it has failed", err)
 }
 
 // tryRaise runs the statements of a fence for a name of its own, and rolls them back. Unlike a look at the

@@ -76,6 +76,9 @@ func TestCheckNotesAFenceThatAPostgresUserCannotWrite(t *testing.T) {
 	execute("ALTER TABLE holdfast_fence ENABLE ROW LEVEL SECURITY")
 	app.isNoted("", cannotWrite)
 
+	execute("ALTER TABLE holdfast_fence DROP COLUMN owner")
+	assert.Empty(t, app.isNoted("", "exists, but a write to it has failed"), "no grant would help")
+
 	admin.succeeds("holdfast schema --apply --schema locks")
 	execute("DROP TABLE holdfast, holdfast_saved CASCADE", "GRANT USAGE ON SCHEMA locks TO app", "GRANT ALL ON locks.holdfast, locks.holdfast_saved TO app")
 	app.isNoted("--schema locks", "the table locks.holdfast_fence exists, but")
