@@ -44,10 +44,9 @@ type problem struct {
 // A fence.ErrStale gives 412 if the refused token came with r (see [Presented]) or err matches
 // [ErrBadRequest] too. Otherwise it counts as a lost lease, and so does a context that ended
 // because the lease was lost. Unknown errors give 500, with the code lost if r is under a lock whose
-// lease was lost. Inside a handler that runs under a lock,
-// errors that normally give 409 or 503 give 500 too: those statuses promise that the request was
-// not processed, but the handler has already begun. The same is true under [Track] once any work of
-// the request has begun under a lock.
+// lease was lost. Inside a handler that runs under a lock, errors that normally give 409 or 503 give
+// 500 too: those statuses promise that the request was not processed, but the handler has already
+// begun. The same is true under [Track] once any work of the request has begun under a lock.
 func Error(w http.ResponseWriter, r *http.Request, err error) {
 	p := problemOf(r, err)
 	if p.Code == "lost" || p.Code == "fence_stale" && p.Status == http.StatusInternalServerError {
