@@ -85,9 +85,9 @@ func cached[T any](held *HeldError) (v T, err error) {
 }
 
 // publish releases l with its value. It returns nil only if the store is known to have the value.
-func (c *call) publish(l Lease, d *coolDown) error {
+func (c *call) publish(ctx context.Context, l Lease, d *coolDown) error {
 	g := c.guard
-	ctx, cancel := outlasting(c.ctx, max(g.policy.releaseWithin, releaseIn))
+	ctx, cancel := outlasting(ctx, max(g.policy.releaseWithin, releaseIn))
 	defer cancel()
 	var last error
 	err := g.insist(ctx, c.name, func(ctx context.Context) error {
@@ -98,7 +98,7 @@ func (c *call) publish(l Lease, d *coolDown) error {
 		if unsure { // If the renewal fails the release shows why.
 			_, _ = g.store.Renew(ctx, l)
 		}
-		last = g.store.Release(c.listenForWaiters(ctx), l)
+		last = g.store.Release(ctx, l)
 		if unsure && errors.Is(last, ErrLost) {
 			return c.confirmValue(ctx, l)
 		}
