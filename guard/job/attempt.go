@@ -163,7 +163,7 @@ func (r *replica) judge(ctx context.Context, err error) outcome {
 	return o
 }
 
-// cutShortError is the error of a job's function, behind what has cut its run short.
+// cutShortError joins the cause that has cut a run short with the error of the job's function.
 type cutShortError struct{ cause, own error }
 
 func (e *cutShortError) Unwrap() []error { return []error{e.cause, e.own} }

@@ -33,9 +33,9 @@
 //
 // Bodies are application/problem+json (RFC 9457), and never name the lock or its holder. Their "code" is
 // contended for a 409, and unavailable or closed for a 503. A 500 has lost or fence_stale if the outcome is
-// unknown, and nested, unsupported or invalid for a mistake in the program. Any further error that a handler passes
-// to [Error] gives lost if the request's own lease was lost, and other if not. The lease of an idempotency key does not
-// count, since its loss does not cancel the handler. [Respond] replaces all of it.
+// unknown, and nested, unsupported or invalid for a mistake in the program. All remaining errors that a handler
+// passes to [Error] get the code "lost" if the request's own lease was lost, and the code "other" if not. The lease of
+// an idempotency key does not count, since its loss does not cancel the handler. [Respond] replaces all of it.
 //
 // Retry-After is what is left of the holder's lease, but at most 5 s, or 1 s for a 503. Up to a second is added
 // at random. The 503 of an http.TimeoutHandler has neither that header nor a code, and its handler may have run.

@@ -57,7 +57,7 @@ func (c *fenceCheck) run(ctx context.Context) []finding {
 }
 
 // tryRaise runs the statements of a fence for a name of its own, and rolls them back. Unlike a look at the
-// grants, that also finds a policy for rows and a table of another shape.
+// grants, that also finds row-level security and a table with other columns.
 func (c *fenceCheck) tryRaise(ctx context.Context, db *sql.DB) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
@@ -68,7 +68,7 @@ func (c *fenceCheck) tryRaise(ctx context.Context, db *sql.DB) error {
 	return c.fences.Raise(fence.NewContext(ctx, probe, nil), tx)
 }
 
-// note returns a finding whose text has a verb for the table. cause may be nil.
+// note returns a finding with the table's name in place of the %s in text. cause may be nil.
 func (c *fenceCheck) note(text string, cause error) []finding {
 	f := guard.Finding{Topic: "fence", Text: fmt.Sprintf(text, c.table), Err: cause}
 	if c.database.IsDenial(cause) {
