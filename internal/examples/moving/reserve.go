@@ -1,0 +1,27 @@
+package moving
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/examples/reservation"
+)
+
+// Reserve is [reservation.Reserve] for code that leaves its old lock in place until it expires. It takes old too,
+// which must not wait, and must expire after d. It returns false if either is taken.
+func Reserve(ctx context.Context, name guard.Name, old OldLock, id string, d time.Duration) (bool, error) {
+	_, err := old.Lock(ctx)
+	if errors.Is(err, errNotOwner) {
+		return false, nil
+	}
+	if err != nil {
+		return false, lockError(ctx, old, err)
+	}
+	reserved, err := reservation.Reserve(ctx, name, id, d)
+	if !reserved {
+		_ = unlock(ctx, old) // If that fails, the old lock expires by itself.
+	}
+	return reserved, err
+}
