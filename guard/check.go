@@ -8,8 +8,8 @@ import (
 // Checker is a [Store] that can examine its servers. Find it with [As]. Its methods may be called
 // concurrently.
 type Checker interface {
-	// Check returns the [Findings.Err] of Diagnose. Call it at start-up. It also suits a readiness
-	// probe, except on kubestore, where each call costs the cluster several writes.
+	// Check returns the [Findings.Err] of Diagnose. Call it at start-up, with a deadline. In a readiness
+	// probe it would take all replicas out at once during an outage of the store.
 	Check(ctx context.Context) error
 
 	// Diagnose takes, queues for, renews and releases a lock with a name of its own, saves a value and loads

@@ -20,7 +20,8 @@ import (
 //
 // If a lock gets more calls than it can serve, and keeps being granted to calls whose deadline then cancels their
 // work, it passes over those that have too little time left. Such a call does not run, and ends at its own limit as
-// any other wait does. [Fair] turns that off. A [Wait] of half the timeout prevents the situation.
+// any other wait does. A [Wait] of half the timeout prevents the situation. [Fair] turns the rule off, and its comment
+// has the details.
 //
 // If the lease was lost while fn ran, Do returns fn's error joined with an [ErrLost]. If fn
 // succeeded and its lease stood, Do returns nil, even if the release could not be confirmed:
@@ -74,7 +75,7 @@ func Value[T any](ctx context.Context, n Name, fn func(context.Context) (T, erro
 
 // Try is [Do] without waiting, whatever n's policy. It returns (false, nil) if
 // another holds the lock, (true, what Do would return) if fn ran, and (false,
-// error) otherwise. A store that does not answer is given 1 s.
+// error) otherwise. A store that does not answer is given 1 s. If ctx already holds n, the error is [ErrNested].
 func Try(ctx context.Context, n Name, fn func(context.Context) error) (ran bool, err error) {
 	if fn == nil {
 		return false, invalid("Try: the function is nil")

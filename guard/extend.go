@@ -72,8 +72,11 @@ func (g *Guard) describe(name string, at time.Time) Call {
 
 // ReportEnd passes the result of an operation on n to the work that ctx belongs to, for [Cause]. [Do] does that
 // itself. ReportEnd is for a function such as job.RunDue, which makes several calls or may fail before the first.
-// A nil error says that the work was done, and clears the causes that those calls have left. An error that does
-// not come from the locks clears only their outages, so a function that has skipped its work reports [ErrHeld].
+//
+//   - Report nil if the work was done. Cause then forgets the errors of those calls.
+//   - Report [ErrHeld] if the work was skipped, and the work's own error if it failed. Cause then forgets an outage
+//     that those calls have met, but not a lock that they have lost.
+//   - Report a lost lock, an outage or a closed Guard as it is. Cause then returns that error.
 func ReportEnd(ctx context.Context, n Name, err error) {
 	if n.check() != nil {
 		return

@@ -22,7 +22,10 @@ type Lock struct {
 
 // Acquire acquires n as [Do] does, for code that cannot be a closure. Work with the Lock's
 // Context, since ctx does not end if the lease is lost. Call Release when the work is done, also
-// if it fails, and return its error: it tells of a loss.
+// if it fails, and return its error, which reports a loss.
+//
+// A Lock that is never released does not expire while the process lives, not even when ctx ends. [MaxHold]
+// limits that. A Lock cannot be released by another process; the manual has a recipe for reservations.
 func Acquire(ctx context.Context, n Name) (*Lock, error) {
 	c, err := acquire(ctx, n, n.waits(), plainLock)
 	if err != nil {

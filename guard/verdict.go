@@ -82,17 +82,19 @@ func (c *call) reachedMaxHold(cause error) bool {
 	return lost != nil && (c == nil || c.name == lost.Name || c.plan.group != nil && c.plan.group.calls[lost.Name] != nil)
 }
 
-// Cause returns why the work that got ctx may be unfinished, or nil. That is context.Cause if ctx
-// has ended. Otherwise it is the error of a call inside the work that lost its lock, could not reach
-// the store or met a closed Guard. A later call for the same name clears an outage as soon as the store
-// answers it, even with a refusal, and clears the other causes if it succeeds. Beyond 1,024 such calls at a
-// time the cause stays until the work ends, as does the refusal of a fencing token, which also interrupts
-// all other work under that lock.
+// Cause returns why the work that got ctx may be unfinished, or nil. If ctx has ended, that is context.Cause.
+// Otherwise it is the error of an inner call that lost its lock, could not reach the store or met a closed Guard.
+// An inner call is one that the work has made with its own context.
 //
-// Only calls that get the work's context count, and only one of the same kind clears the cause: a read
-// clears that of a read, and a lock that of a lock. An inner call passes on nothing that happened inside
-// it if its function returns nil, fails with retry.Permanent or reaches [MaxHold]. [Acquire] and
-// [Guard.Track] do not learn the work's result, so they pass everything on.
+// Cause forgets that error if the work repeats the same operation on the same name, and the repeat succeeds. So a
+// successful [Load] makes up for a failed Load, but not for a failed [Save] or [Do]. After an outage it is enough that
+// the store answers the repeat, even with a refusal.
+//
+// Two errors stay until the work ends. One is the refusal of a fencing token, which also interrupts all other work
+// under that lock. The other is any error that occurs while 1,024 earlier ones are still remembered.
+//
+// Errors from deeper levels count too, unless the function in between has returned nil, failed with retry.Permanent
+// or reached [MaxHold]. [Acquire] and [Guard.Track] have no such function, so the errors inside them always count.
 func Cause(ctx context.Context) error {
 	if err := endOf(ctx); err != nil {
 		return err

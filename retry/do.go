@@ -13,12 +13,12 @@ import (
 	"github.com/holdfast-go/holdfast/internal/backoffmark"
 )
 
-// Permanent marks err as one that no further attempt would mend: [Do] and
-// [Value] return at once. It returns nil for nil. The mark is that of
-// backoff/v4. The Permanent of backoff/v5 counts wherever this one does.
+// Permanent wraps err so that [Do] and [Value] return it at once, without another attempt. It returns nil for nil.
+// The wrapper is a [*backoff.PermanentError] of backoff/v4, and that of backoff/v5 counts wherever this one does.
+// [IsPermanent] does not see either; test for them with errors.As.
 //
-// For guard.Classify the mark says that the work has failed by itself, whatever outage it met on the way.
-// Do and Value remove the mark, so apply it to what the work itself returns.
+// For guard.Classify the wrapper says that the work has failed by itself, whatever outage it met on the way.
+// Do and Value remove it, so apply it to what the work itself returns.
 func Permanent(err error) error { return backoff.Permanent(err) }
 
 // Do calls fn until it returns nil, and pauses as p says in between. It returns
@@ -26,10 +26,8 @@ func Permanent(err error) error { return backoff.Permanent(err) }
 //   - nil once fn does,
 //   - the last error of fn when p allows no further attempt,
 //   - the error of fn at once if [Permanent] was applied to it, without that
-//     mark, or as it is if fn wrapped it further,
-//   - the error of fn at once if it is permanent, see [IsPermanent]. Errors of package guard have it where the lock would fail again (a
-//     closed Guard, a bad name or option, a nested lock) and where the work has
-//     run but its lease was lost,
+//     wrapper, or as it is if fn wrapped it further,
+//   - the error of fn at once if [IsPermanent] is true for it,
 //   - as soon as ctx ends, during a pause or after a failed attempt, an error
 //     that matches ctx.Err(), ctx's cause and the last error of fn.
 //
@@ -90,8 +88,14 @@ func Wrap[In, Out any](p Policy, fn func(context.Context, In) (Out, error)) func
 	}
 }
 
-// IsPermanent reports whether err says that no further attempt would mend it: by its method
-// Permanent() bool, or by that of an error in it. Of errors that are joined one is enough.
+// IsPermanent reports whether err, or an error in it, has a method Permanent() bool that returns true. The
+// outermost such method decides, and of joined errors one is enough.
+//
+// An error of package guard is permanent if the call would fail again, as with a closed Guard, a bad name or option,
+// a nested lock or a wrong password. So is guard.ErrLost, because the work has already run.
+//
+// An error that the function [Permanent] has wrapped has no such method, although [Do] stops at it too.
+// To test for that, call errors.As with a [*backoff.PermanentError].
 func IsPermanent(err error) bool {
 	if p, says := err.(interface{ Permanent() bool }); says { // it speaks for those in it
 		return p.Permanent()

@@ -16,6 +16,10 @@
 // PGREQUIRESSL, are ignored with a warning, and so are REDISCLI_AUTH and MYSQL_PWD. Unless the URL sets
 // default_query_exec_mode, the command prepares no statements, so it works behind PgBouncer.
 //
+// With certificate files, PostgreSQL defaults to verify-full and MySQL to VERIFY_IDENTITY. The certificates that MySQL
+// generates name no host, so use ?ssl-mode=VERIFY_CA for them. The certificate of a Sentinel or a Cluster node must name
+// either the host in the URL, or the address that Redis reports for that node.
+//
 // Connecting may take 5 s before a shorter --wait begins. With --no-wait, one connection to an SQL store that the
 // network has silently dropped gives the exit code 69. Certificates are read only once, and so is the password of the
 // Sentinels if the URL has client_name.
@@ -71,8 +75,17 @@
 //     taken for up to its --ttl.
 //   - "jobs --check" goes by the last run and --require-success by the newest due time, so they can disagree after
 //     "job --now", and for a new job that has not run yet.
-//   - "job --repeat" does not work on a name that only "holdfast once" has used: it prints a chain of errors and exits
-//     with 75 during the cool-down, and exits with 64 afterwards.
+//   - "job --repeat" is only for jobs. For a name of "holdfast once" it exits with 75 during the cool-down, and with 64
+//     afterwards. To repeat such a command, end its cool-down with "holdfast unlock" and start it again.
+//
+// # Tables
+//
+// "schema" has no down migration, because dropping the tables would lose the fencing tokens. On PostgreSQL, a second
+// table in another schema has separate locks. "schema --apply" refuses to create one unless you name its schema, as with
+// --schema or HOLDFAST_SCHEMA. The printed SQL has no such check.
+//
+// On PostgreSQL, "check" looks for the table of fences in the schema of --schema, or else on the search path. MySQL hides
+// a table from a user without any right on it, so that user gets the note whether or not the table exists.
 //
 // [manual]: https://github.com/holdfast-go/holdfast/blob/main/docs/command.md
 package main

@@ -8,7 +8,18 @@
 // version is unchanged. So exclusion rests on two things that the Store cannot verify at run time: the
 // server's versions and its clock. Test both with guardtest.Backend.
 //
-// The manual says how to [write a backend], and has a complete one to start from.
+// The manual says how to [write a backend], and has a complete one to start from. Close the Guard first, then the
+// Store, and then the backend's client.
+//
+// # Common mistakes in a backend
+//
+//   - Get reads from a replica, as NATS's direct gets and DynamoDB's default reads do.
+//   - The version is a counter that starts again after a deletion, or a hash of the data.
+//   - Delete compares the version first, and deletes in a second request.
+//   - List reads a version and its data in two requests.
+//   - Now returns the client's time. If the server gives only whole seconds, return
+//     date.Add(min(max(time.Since(date), 0), time.Second)), and add 2 s to the [Skew].
+//   - The server keeps a tombstone for each deleted key, as NATS does, and nobody purges those.
 //
 // # Limits
 //

@@ -59,11 +59,18 @@
 // has the same limit. Of the due times before a pause it records the first as missed, and the others count as
 // paused until a replica of that schedule has read the record.
 //
-// Under RunDue the record changes only when somebody calls. After an aborted canary, or a change that leaves an old
-// due time without a replacement, the job is [Overdue] until the next call. If all callers stop just after a canary,
-// the job is not overdue until the canary's own due time, unless the canary has left such a due time. If the first due time
-// of a new schedule is over a minute old, a run of the previous one less than half a period before it
-// stands for it, also for [RequireSuccess].
+// Under RunDue the record changes only when somebody calls, and [Status] goes by the schedule that was used last.
+// For example, take a job that is due daily at 02:30:
+//
+//   - A canary calls once with a schedule for 14:00, and is removed. The job is [Overdue] after 14:00, until the next
+//     call records that due time as Missed.
+//   - A canary calls with a monthly schedule, and then all callers stop. The job is not overdue until the monthly due
+//     time.
+//   - The schedule changes to 02:00, and its first call comes at 02:05, which is too late for a new schedule. The job
+//     is overdue after 02:30, until a later call runs that due time or records it as Missed.
+//
+// If the first call of a new schedule is over a minute late, a run of the old one can count for its due time, also for
+// [RequireSuccess]. That run must have been less than half a period before it.
 //
 // # A lost record
 //

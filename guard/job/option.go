@@ -32,9 +32,8 @@ type options struct {
 //   - A process that starts after the loss, or RunDue under another Guard, cannot know what has begun.
 //     A long [CatchUp] widens that risk, since RunDue then runs an older due time of a new job.
 //   - A failover loses the start of a run before a standby has read it. That standby begins the due time
-//     again, even if it was connected all the time and had found the lock held. It reads the record again
-//     about a second later, and a lock that was held does not prove that a run began. To treat it as
-//     proof would skip good runs.
+//     again, even if it has found the lock held, since a held lock does not prove that a run has begun.
+//     The window is about a second, after which the standby reads the record.
 func AtMostOnce() Option {
 	return func(o *options) error { o.atMostOnce = true; return nil }
 }

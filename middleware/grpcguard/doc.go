@@ -20,18 +20,19 @@
 // The trailer grpc-retry-pushback-ms steers the retries of a client with a retry
 // policy: a number is when to try again, -1 forbids it.
 //
-//	ABORTED            it did not run: the lock is held by another   RetryInfo, pushback: a delay
-//	UNAVAILABLE        it did not run: no store, or closed    RetryInfo
-//	INVALID_ARGUMENT   it did not run: the call has no usable key
-//	CANCELLED          it did not run: the client went away
-//	DEADLINE_EXCEEDED  it did not run: the deadline passed
-//	INTERNAL           it did not run: a mistake in the program, such as a nested lock
-//	INTERNAL           it ran and the lease was lost: the outcome is unknown    pushback: -1
-//	INTERNAL           it ran and a shutdown cut it short: the outcome is unknown    pushback: -1
-//	UNAVAILABLE        it ran and [EndOnShutdown] ended its stream
-//	ABORTED            it ran and met a fencing token of the client that is stale    pushback: -1
+//	Status             Handler ran  Pushback  Cause
+//	ABORTED            no           a delay   Another call holds the lock.
+//	UNAVAILABLE        no                     The store is unreachable, or the Guard is closed.
+//	INVALID_ARGUMENT   no                     The call has no usable key.
+//	CANCELLED          no                     The client has left.
+//	DEADLINE_EXCEEDED  no                     The deadline has passed.
+//	INTERNAL           no                     The program has a mistake, such as a nested lock.
+//	INTERNAL           yes          -1        The lease was lost, so the outcome is unknown.
+//	INTERNAL           yes          -1        A shutdown has cut it short, so the outcome is unknown.
+//	UNAVAILABLE        yes                    EndOnShutdown has ended its stream.
+//	ABORTED            yes          -1        The client's own fencing token is stale.
 //
-// All but CANCELLED and DEADLINE_EXCEEDED carry an ErrorInfo with the domain
+// The first two have a RetryInfo. All but CANCELLED and DEADLINE_EXCEEDED carry an ErrorInfo with the domain
 // "github.com/holdfast-go/holdfast" and one of the reasons CONTENDED,
 // UNAVAILABLE, CLOSED, SHUTDOWN, INVALID, NESTED, UNSUPPORTED, LOST, FENCE_STALE and OTHER,
 // so that a client can tell them from those of the handler. A call that a shutdown has cut
@@ -44,16 +45,21 @@
 // again, up to 1 s. The client thus gets ABORTED instead of sleeping into DEADLINE_EXCEEDED.
 // RetryInfo still has the delay. [StatusContext] maps errors for code outside the interceptors.
 //
-// A status that the handler chose stays as it is, even if its lease or that of a lock inside it was
-// lost: then pushback -1 is added. An error of the handler that has no status, or the status CANCELLED, is not its choice: it
-// becomes the INTERNAL above if the lease was lost, since CANCELLED would say that the client did
-// it. Without a status, fence.ErrMissing and guard.ErrNested become INTERNAL. fence.ErrStale
-// becomes INTERNAL with pushback -1, or ABORTED if the client sent the refused token. If the
-// handler passes on the answer of another service that its call did not run for want of a lock,
-// that becomes INTERNAL with pushback -1: this call has run. So does an error without a status
-// after a lock that the handler took was lost, unreachable or closed; see guard.Classify. Everything
-// else passes: guard.ErrHeld of a lock that the handler takes by itself is not for the client, the
-// handler has run.
+// # Errors of the handler
+//
+// A status that the handler chose reaches the client unchanged. If its lease or that of a lock inside it was lost, the
+// pushback -1 is added. These errors of a handler are replaced:
+//
+//   - After a lost lease, an error without a status becomes INTERNAL with pushback -1. So does the status CANCELLED,
+//     which would say that the client had cancelled the call.
+//   - An error without a status becomes the same if a lock that the handler took was lost, unreachable or closed; see
+//     guard.Classify.
+//   - fence.ErrStale becomes the same, or ABORTED if the client sent the refused token.
+//   - Another service's answer that its call did not get a lock becomes the same too, because this call has run.
+//   - fence.ErrMissing and guard.ErrNested become INTERNAL, unless they have a status.
+//
+// Any other error is passed on as it is. That includes the guard.ErrHeld of a lock that the handler has taken itself,
+// whose text names the holder, so replace it with a status of your own.
 //
 // gRPC sends the whole text of an error that wraps a status. If such an error also holds the error of a lock, the
 // client gets only the message of that status.

@@ -10,9 +10,8 @@ import (
 )
 
 // ReadAhead sets up to which size, in bytes, a request's body is read before the request waits
-// for the lock: 0 or more, default 64 KiB. See "Request bodies" in the package comment. 0 leaves
-// all bodies to the handler, which one needs that answers while its client still writes. It
-// panics if limit is negative.
+// for the lock: 0 or more, default 64 KiB. See "Request bodies" in the package comment. Pass 0 if
+// the handler has to answer while its client is still sending the body. ReadAhead panics if limit is negative.
 //
 // [Idempotent] has to read the whole body, so it refuses a larger one with 413. Its default is 1 MiB.
 func ReadAhead(limit int64) Option {

@@ -1,122 +1,88 @@
-// Package httpguard runs HTTP handlers under a distributed lock, one route at a
-// time.
+// Package httpguard runs HTTP handlers under a distributed lock. Requests with the same key run one after the
+// other, over all processes that share the store.
 //
-//	orders := locks.Class("order")
-//	lock := httpguard.New(orders, httpguard.Int("id"))
+//	lock := httpguard.New(locks.Class("order"), httpguard.Int("id"))
 //	mux.Handle("POST /orders/{id}/pay", lock(pay))
 //
-// Requests with the same key run one after the other, over all processes that
-// share the store. The handler's request context ends, with a cause matching
-// guard.ErrLost, when the lease is lost, and carries the fencing token (package
-// fence). Requests on other routes and with other keys are not affected.
+// Most programs need only these names:
 //
-// To run a repeated request only once and replay its response, use [Idempotent]. To let requests
-// finish in a deploy, use [Track]. The rest of this comment describes [New], unless it names them.
+//   - [New] locks a route, by a [Key] such as [Int], [PathValue] or [Header].
+//   - [MaxWait] limits the wait for the lock, which is 5 s by default. The request then gets 409.
+//   - [Idempotent] runs a handler once for each Idempotency-Key, and replays its response.
+//   - [Track] lets running requests finish when the program shuts down.
+//   - [Error] answers for the error of a lock that a handler has taken itself.
+//
+// Pass the request's context to the work. It carries the fencing token, and is cancelled with guard.ErrLost if the
+// lock is lost. The package works with net/http and chi. For gin and echo, use the modules ginguard and echoguard.
+// The [manual] has a guide. The rest of this comment describes New, unless it names another middleware.
+//
+// # Order of middlewares
+//
+// From the outside in, the order is recovery, tracing, compression, Track, authentication, [http.TimeoutHandler],
+// Idempotent, New and the handler. The modules for gin and echo have their own orders.
+//
+//	mux.Handle("POST /orders/{id}/pay", authenticate(once(lock(pay))))
+//	server.Handler = recovery(tracing(compress(httpguard.Track(locks)(mux))))
+//
+// These rules matter most:
+//
+//   - Put the lock on the route, and not around the router, because path values exist only on the route.
+//   - Authenticate first, so that unknown callers cannot hold a lock.
+//   - The lock ends when the wrapped handler returns. A TimeoutHandler inside the lock would release it while the
+//     handler is still at work. Fiber's adaptor.HTTPMiddleware wraps only a placeholder, so the manual has a recipe
+//     for Fiber.
 //
 // # Status codes
 //
-// Each code says whether the handler ran, so that a client knows what sending
-// the request again would mean:
+// A client may repeat a request after a 409 or 503 that has Retry-After, because the handler did not run. After a
+// 500 it may have run.
 //
-//	409  it did not run: the lock is held by another        Retry-After
-//	503  it did not run: the store was not reached,
-//	     or this server is shutting down                    Retry-After
-//	400  it did not run: the request has no usable key, or only part of its body
-//	408  it did not run: the body took longer than the server's ReadTimeout
-//	413  it did not run: the body is larger than an outer middleware allows
-//	412  it ran: the client's fencing token is stale
-//	500  it ran and the lease was lost: the outcome is unknown
-//	500  it ran and left its response unfinished: the outcome is unknown
-//	500  it did not run: a mistake in the program, such as a nested lock
-//	500  it ran, and used [Error] for another lock that was taken, or a deadline
-//	499  the client has left before the handler ran or answered, no body
+//	Status  Handler ran  Cause
+//	409     no           Another request holds the lock.
+//	503     no           The store is unreachable, or this server is shutting down.
+//	400     no           The request has no usable key, or only part of its body.
+//	408     no           The body took longer than the server's ReadTimeout.
+//	413     no           The body is larger than an outer middleware allows.
+//	412     yes          The client's own fencing token is stale.
+//	500     yes          The lease was lost, or the response is unfinished.
+//	500     yes          The handler has passed another error to Error.
+//	500     no           The program has a mistake, such as a nested lock.
+//	499     perhaps      The client has left. This status has no body, and is for access logs.
 //
-// Bodies are application/problem+json (RFC 9457), and never name the lock or its holder. Their "code" is
-// contended for a 409, and unavailable or closed for a 503. A 500 has lost or fence_stale if the outcome is
-// unknown, and nested, unsupported or invalid for a mistake in the program. All remaining errors that a handler
-// passes to [Error] get the code "lost" if the request's own lease was lost, and the code "other" if not. The lease of
-// an idempotency key does not count, since its loss does not cancel the handler. [Respond] replaces all of it.
+// A body is application/problem+json (RFC 9457), and never names the lock or its holder. [Respond] replaces it. Its
+// field "code" has one of these values:
+//
+//	409       contended
+//	503       unavailable or closed
+//	400-413   invalid, or fence_stale for 412
+//	500       lost or fence_stale if the outcome is unknown
+//	500       nested, unsupported or invalid for a mistake in the program
+//	500       other for any remaining error
+//
+// If a handler passes such a remaining error to Error after the request's own lease was lost, the code is lost. The
+// lease of an idempotency key does not count for that, since its loss does not cancel the handler.
 //
 // Retry-After is what is left of the holder's lease, but at most 5 s, or 1 s for a 503. Up to a second is added
 // at random. The 503 of an http.TimeoutHandler has neither that header nor a code, and its handler may have run.
 //
-// 499 is for access logs. If a shutdown cancels requests, cancel them with a
-// cause, as [signal.NotifyContext] does: without one they look like those of
-// clients that have left.
+// If your own shutdown cancels requests, cancel them with a cause, as [signal.NotifyContext] does. Without one they
+// look like requests whose clients have left, and get 499.
 //
-// # Unfinished responses
+// # Holding the lock
 //
-// A handler returns no error, and net/http takes whatever it has written for a whole response. [New],
-// [Idempotent] and [Track] therefore check the response when the handler returns. It is unfinished in
-// three cases:
+// The lock is held until the handler returns, even if it has hijacked the connection. So a client that reads a large
+// response slowly keeps others waiting, at most for the server's WriteTimeout.
 //
-//  1. The handler wrote nothing or less than its Content-Length, and guard.Cause is not nil: its context has
-//     ended, or a lock that it took was lost or unreachable. For Idempotent a short body alone is enough.
-//  2. The Guard has cancelled the handler, because of a shutdown or a lost lock, and the status is a 2xx.
-//     Such a response stands only if it is provably complete, or if its WriteHeader came after the
-//     cancellation.
-//  3. The context has ended for another reason, such as a deadline, after the handler began its body
-//     without WriteHeader. Such a response stands only if it is provably complete.
+// The response is sent after the release, so that a client does not take a lost lease for a success. It gets the 500
+// instead, unless the handler has chosen a 5xx of its own. The release takes a round trip, and at most the Guard's
+// ReleaseWithin if the store does not answer, so choose a WriteTimeout that leaves room for it.
 //
-// A response is provably complete if it has reached its Content-Length, or can have no body: 204, 205 and
-// the answer to HEAD. In place of an unfinished response the client gets the 500 with the code "lost", which
-// means that the outcome is unknown. If the response has been passed on in part, it breaks off instead.
+// If a response exceeds 64 KiB or the handler flushes it, only its end is held back. After a lost lease such a response
+// breaks off. An HTTP/1.0 client notices that only if there is a Content-Length. No client does if a recovery outside
+// swallows the panic with [http.ErrAbortHandler], and a TimeoutHandler lies between it and the lock.
 //
-// Every other response is kept, unless the lease of New was lost. So a handler that finishes its work in spite
-// of a shutdown calls WriteHeader afterwards, and a stream that is meant to end at its deadline calls it first.
-// A handler that gives up in a way that these cases do not cover has to panic with [http.ErrAbortHandler]. After
-// any panic of a handler that the Guard has cancelled, what it has written is discarded or breaks off.
-//
-// Track differs in three ways. It leaves a response alone whose context was not ended by the Guard, but by a
-// deadline or the client. It buffers nothing before the cancellation, so a response that began earlier can
-// only break off. And after the cancellation it also replaces an empty 200 that neither New nor Idempotent
-// has kept, and an empty 503, because routers and [http.TimeoutHandler] write those in a handler's place.
-//
-// The middlewares cannot tell a handler's WriteHeader from that of a wrapper between them and the handler. They
-// miss a cut if the whole body was buffered until after the cancellation, by that wrapper or by the handler, and
-// the wrapper then calls WriteHeader. So put compression outside New and Idempotent, or outside Track for a route
-// without them. The routers of gin and echo are such wrappers too, so use ginguard or echoguard, also for Track.
-//
-// A response breaks off by a panic with ErrAbortHandler and an expired write deadline. The client misses both only
-// if a recovery outside swallows the panic and a wrapper hides the connection. A wrapper does not hide it if it has
-// Unwrap, or if it embeds the ResponseWriter and shares its header.
-//
-// # Lost leases
-//
-// A response is sent once the lock was released, so that a client never takes a lost
-// lease for a success: it gets the 500 instead. Of a response of more than 64 KiB, and
-// of one that the handler flushes, only the end is buffered. If its lease is lost it
-// is aborted with [http.ErrAbortHandler], and the client sees it break off: over
-// HTTP/1.0 only if there is a Content-Length, and not at all if a recovery outside
-// swallows the abort and a TimeoutHandler lies between. A status of 500 and above is
-// left alone, it promises nothing.
-//
-// With guard.Keep and guard.ReleaseWithin(0) the response is sent before the release. Then only a
-// loss that was noticed while the handler ran is told.
-//
-// The release takes a round trip, and at most the guard's ReleaseWithin if the store
-// does not answer: choose a WriteTimeout that leaves room for it.
-//
-// # Differences
-//
-// A request that meets no fault gets the same status, headers and body as without these middlewares, also behind
-// compression and a recovery. [Idempotent] has the exceptions that its comment lists, and discards what a handler
-// has written before a panic. Under New and Idempotent, a panic with ErrAbortHandler breaks the response off even if
-// a recovery swallows it, and a logger outside sees nothing of what was buffered.
-//
-// # Order of middlewares
-//
-// From the outside in: recovery, tracing and metrics, [Track], authentication,
-// [http.TimeoutHandler], the lock, the handler. Packages ginguard and echoguard have their own orders.
-//
-//   - Inside TimeoutHandler, which returns at its limit while the handler goes
-//     on. A lock around it would be released with the handler still at work. A
-//     TimeoutHandler between lock and handler does the same.
-//   - Inside authentication: unknown callers must not be able to hold a lock.
-//   - On the route, not around the router: path values exist only there.
-//   - Around the real handler, because the lock ends when the wrapped handler returns. Fiber's
-//     adaptor.HTTPMiddleware wraps only a placeholder, and the middleware logs that mistake once. The manual
-//     has a recipe for Fiber.
+// With guard.Keep or guard.ReleaseWithin(0), the response does not wait for the release. The client then gets the 500
+// only if the loss was noticed while the handler ran.
 //
 // # Request bodies
 //
@@ -129,15 +95,61 @@
 //     can still read the body. Over HTTP/2 that applies only to a body that exceeds the window of its stream.
 //   - Over HTTP/2 the bodies that wait can fill the window of their connection, so that a holder on that connection
 //     cannot read its own. Set an [http.HTTP2Config] in which MaxConcurrentStreams times
-//     MaxReceiveBufferPerStream is less than MaxReceiveBufferPerConnection, or raise ReadAhead if their length is known.
+//     MaxReceiveBufferPerStream is less than MaxReceiveBufferPerConnection, such as 60, 64 KiB and 4,000,000. An upload
+//     then sends that much per round trip. If their length is known, you can raise ReadAhead instead.
 //   - A client that sends slowly holds the lock for as long.
 //   - Over HTTP/1.1 the server does not notice a client that leaves during the
 //     wait, and the handler runs for nobody.
 //
-// # Waiting
+// # Differences
 //
-// A request waits for at most [MaxWait], which is 5 s by default. A guard.Wait can only shorten that.
-// The lock is held until the handler
-// returns, even if it hijacked the connection. So a client that reads a large
-// response slowly keeps others waiting, at most for the server's WriteTimeout.
+// A request that meets no fault gets the same status, headers and body as without these middlewares, also behind
+// compression and a recovery. These are the exceptions:
+//
+//   - Set the Content-Type yourself. New and Idempotent call WriteHeader before they pass the body on, so
+//     httptest.ResponseRecorder and the compression of gorilla/handlers do not detect one. net/http does.
+//   - Idempotent has the limits that its comment lists, and discards what a handler has written before a panic.
+//   - Under New and Idempotent, a panic with ErrAbortHandler breaks the response off even if a recovery swallows it, and
+//     a logger outside sees nothing of what was buffered.
+//
+// # Unfinished responses
+//
+// A handler returns no error, and net/http takes whatever it has written for a whole response. [New], [Idempotent]
+// and [Track] therefore replace a response that was cut short with 500 and the code "lost". If a part of it has been
+// sent, it breaks off instead. A handler that follows this advice needs no further rules:
+//
+//   - Finish the work first, then call WriteHeader, and then write the body.
+//   - In a stream that is meant to end at its deadline, call WriteHeader at the start.
+//   - If a stream has to give up, panic with [http.ErrAbortHandler].
+//
+// The middlewares check the response when the handler returns. It is unfinished in three cases:
+//
+//  1. The handler wrote nothing or less than its Content-Length, and guard.Cause is not nil: its context has
+//     ended, or a lock that it took was lost or unreachable. For Idempotent a short body alone is enough.
+//  2. The Guard has cancelled the handler, because of a shutdown or a lost lock, and the status is a 2xx.
+//     Such a response stands only if it is provably complete, or if its WriteHeader came after the
+//     cancellation.
+//  3. The context has ended for another reason, such as a deadline, after the handler began its body
+//     without WriteHeader. Such a response stands only if it is provably complete.
+//
+// A response is provably complete if it has reached its Content-Length, or can have no body: 204, 205 and
+// the answer to HEAD. Every other response is kept, unless the lease of New was lost. If a handler panics after the
+// Guard has cancelled it, what it has written is discarded or breaks off.
+//
+// Track follows the same rules, with these differences:
+//
+//   - It leaves a response alone if a deadline or the client has ended the context.
+//   - It buffers nothing before the cancellation, so a response that began earlier can only break off.
+//   - After the cancellation it also replaces an empty 503, and an empty 200 that neither New nor Idempotent has kept.
+//     Routers and [http.TimeoutHandler] write those in a handler's place.
+//
+// The middlewares cannot distinguish a handler's WriteHeader from that of a wrapper between them and the handler. They
+// miss a cut if the whole body was buffered until after the cancellation, and the wrapper then calls WriteHeader. That
+// is why compression belongs outside them, and why gin and echo need the Track of their own modules.
+//
+// A response breaks off by a panic with ErrAbortHandler and an expired write deadline. The client misses both only
+// if a recovery outside swallows the panic and a wrapper hides the connection. A wrapper does not hide it if it has
+// Unwrap, or if it embeds the ResponseWriter and shares its header.
+//
+// [manual]: https://github.com/holdfast-go/holdfast/blob/main/docs/http-grpc.md
 package httpguard

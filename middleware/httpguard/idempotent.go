@@ -30,7 +30,9 @@ var (
 // except Set-Cookie, its exact body, and "Idempotent-Replayed: true".
 //
 // caller names the authenticated sender, so that nobody reads another's response. GET, HEAD,
-// OPTIONS and TRACE pass through, and so does a request for which caller returns [ErrSkip].
+// OPTIONS and TRACE pass through, and so does a request for which caller returns [ErrSkip]. The header is read
+// after caller has returned, so for a webhook caller can copy the key from another one.
+//
 // A key has 1 to 255 printable ASCII characters, and "abc" in quotes is the same as abc. Without quotes it cannot
 // contain a comma or a quote. A repeat must have the same body byte for byte, except for a multipart boundary.
 // The middleware's own responses are:
@@ -62,9 +64,12 @@ var (
 //
 // The store must be a guard.Saver, and locks must not have guard.AtMost or guard.Shared. Otherwise
 // requests get 500 and the handler does not run. [Respond] applies; [MaxWait] does not, since no
-// request waits for another. Idempotent panics as [New] does, and if keep is out of range.
+// request waits for another. The [manual] has a recipe for that. Idempotent panics as [New] does, and if keep is
+// out of range.
 //
 // Source: https://datatracker.ietf.org/doc/draft-ietf-httpapi-idempotency-key-header/
+//
+// [manual]: https://github.com/holdfast-go/holdfast/blob/main/docs/idempotency.md
 func Idempotent(locks *guard.Guard, caller Key, keep time.Duration, opts ...Option) func(http.Handler) http.Handler {
 	if locks == nil || caller == nil {
 		panic("httpguard: Idempotent: the guard or the caller function is nil")

@@ -33,8 +33,10 @@ func Int(names ...string) Key {
 //
 // An empty value is refused with 400. A request without the wildcard is refused with 500: the lock is
 // mounted around the router instead of on the route, or the router does not call
-// [http.Request.SetPathValue]. net/http, chi, ginguard and echoguard do; the examples for gorilla/mux and Fiber
-// in internal/examples do it for them. PathValue panics without names.
+// [http.Request.SetPathValue]. net/http, chi, ginguard and echoguard do, and so do the [recipes] for
+// gorilla/mux and Fiber. PathValue panics without names.
+//
+// [recipes]: https://github.com/holdfast-go/holdfast/blob/main/docs/recipes.md
 func PathValue(names ...string) Key {
 	need("PathValue", names...)
 	return pathKey(names, func(_, value string) (string, error) { return value, nil })

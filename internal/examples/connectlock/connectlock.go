@@ -19,6 +19,8 @@ import (
 //
 // Call it once, around all of the handler's work, because a refusal tells the client that the call did not run. Take
 // further locks inside fn with guard.Do. Validate the key first, and limit the wait with name.Wait, which has no default.
+// Inside another lock Value answers internal in place of a refusal, and so it does under httpguard.Track once the request
+// has held a lock.
 func Value[T any](ctx context.Context, name guard.Name, fn func(context.Context) (*T, error)) (*T, error) {
 	ran := false
 	response, err := guard.Value(ctx, name, func(ctx context.Context) (*T, error) {

@@ -1,4 +1,28 @@
-// Package fiberlock puts locks on routes of Fiber 2.
+// Package fiberlock puts locks on routes of Fiber 2, with the keys, the options, the wait and the statuses of
+// httpguard.New.
+//
+// Make the lock the last middleware of its route. Pass c.UserContext() to your work, because c.Context() has no token
+// and is not cancelled when the lock is lost. Stop the server with locks.ShutdownWith(drain, app.ShutdownWithContext).
+//
+// # Errors
+//
+// A handler's error goes to Fiber's ErrorHandler after the release, but this package itself answers a refused inner lock
+// and a stale token. After a lost lock, every response but a 5xx becomes 500 with the code "lost". After a deadline or a
+// shutdown has cancelled the handler, so do a 200 and any error other than a *fiber.Error.
+//
+// # Limits
+//
+//   - What Fiber runs after the handler has returned is not locked: the reader of SendStream, the file of SendFile, the
+//     function of SetBodyStreamWriter and a WebSocket. The handler's context is cancelled by then. Read the body first and
+//     use c.Send, or give such work a context from guard.Detach and let it take the lock itself.
+//   - Fiber does not notice a client that hangs up, so a waiting request still runs.
+//   - A refusal says that the request was not processed, even if an earlier handler has worked and then called Next or
+//     RestartRouting.
+//   - There is no Idempotent and no Track. Fiber's own idempotency and cache go before the lock, and would store its
+//     refusals. To prevent that, mount the function refusalAsError of fiberlock_test.go between them and the lock.
+//
+// A whole net/http handler in adaptor.HTTPHandler(lock(handler)) is locked too, but has no path values and is cancelled as
+// soon as Fiber shuts down. It needs Fiber's recover, or a response that breaks off ends the process.
 package fiberlock
 
 import (

@@ -1,4 +1,8 @@
 // Package gatewaymux sets up grpc-gateway, in a binary of its own, in front of a server with grpcguard.
+//
+// Register the service with RegisterXHandlerFromEndpoint, so that its calls pass the interceptors. A refusal then has
+// its RetryInfo in the body, and no Retry-After. A method that reads a fencing token must authenticate its callers in any
+// case, since a gateway may also pass on Grpc-Metadata-Fencing-Token.
 package gatewaymux
 
 import (

@@ -1,4 +1,7 @@
 // Package grpcretry sets up the retry interceptor of go-grpc-middleware for a server with grpcguard.
+//
+// Unlike gRPC's own retry policy, that interceptor ignores the server's pushback, and a list of codes would make it repeat
+// handlers that have run. Leave out its WithPerRetryTimeout too, which repeats every call that has timed out.
 package grpcretry
 
 import (
