@@ -40,7 +40,8 @@
 // # JSON
 //
 // With --json, ls, show, watch and unlock print one object per line. Its field last_run describes a run of OncePer
-// (state, holder, began, ended and error), and job is a job.Info. Both can be null.
+// (state, holder, began, ended and error), and job is a job.Info. Both can be null. Each line of "jobs --json" is a
+// job.Info too. JSON has times in UTC, and tables in the local zone.
 //
 // # Signals
 //
@@ -73,6 +74,8 @@
 //     instead of failed, so it can be repeated.
 //   - The KILL of --timeout also hits an inner holdfast that is still waiting for its own child, whose lock then stays
 //     taken for up to its --ttl.
+//   - To start "job --once --require-success" from a systemd timer, use Type=oneshot and Restart=on-failure, limited by
+//     StartLimitBurst= and a StartLimitIntervalSec= that covers all attempts.
 //   - "jobs --check" goes by the last run and --require-success by the newest due time, so they can disagree after
 //     "job --now", and for a new job that has not run yet.
 //   - "job --repeat" is only for jobs. For a name of "holdfast once" it exits with 75 during the cool-down, and with 64

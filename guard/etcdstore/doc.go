@@ -23,6 +23,17 @@
 // etcd cannot filter a range by content, so job.List transfers the names of all saved values, and then
 // fetches those without the field NoJob.
 //
+// # Moving from another store
+//
+// Tokens on etcd count writes, so a fence that has seen those of Redis or PostgreSQL refuses one write. To avoid that,
+// run this once after the last holder on the old store has finished, and release the lease. It raises the later tokens
+// of all names, and held locks stay valid.
+//
+//	lease, err := store.Acquire(ctx, guard.Request{
+//		Name: "raise-tokens", Owner: rand.Text()[:22], TTL: time.Minute,
+//		Floor: fence.Token(time.Now().Add(time.Minute).UnixMicro()), // The minute covers clock skew.
+//	})
+//
 // # Errors
 //
 //   - A wrong password, an unknown or missing user and an answer from another gRPC service are permanent at

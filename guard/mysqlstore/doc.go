@@ -17,6 +17,8 @@
 //
 // # Connecting
 //
+// After a second without an answer the store closes its idle connections, and opens new ones.
+//
 // A login has 12 s, whatever its caller's deadline is, and its connection serves the next call. While logins
 // take more than 3 s, the store tries another every 3 s, in case they lead to a machine that is off. After one
 // has run out of time, it tries one with a limit of three minutes, in case all are that slow.

@@ -52,6 +52,9 @@
 //
 // # Connecting
 //
+// After a second without an answer the store checks its connections, and replaces them as soon as a new one works. A
+// statement that is in flight on a silent connection ends then, or after 10 s if the others work.
+//
 // A login has 12 s, whatever its caller's deadline is, and its connection serves the next call. While logins
 // take more than 3 s, the store tries another every 3 s, in case they lead to a machine that is off. After one
 // has run out of time, it tries one with a limit of three minutes, in case all are that slow.

@@ -42,6 +42,17 @@ const (
 // The client must be a *redis.Client, Sentinel's included, or a *redis.ClusterClient. On a Cluster
 // the store then uses the clients of the nodes, so add hooks with OnNewNode.
 //
+// # The pause after a failover
+//
+// Here restart is the time until the old primary runs again. Sync is repl-diskless-sync-delay, 5 s by default, plus the
+// transfer of the data, plus up to a second. Sentinel takes 8 to 18 s to turn the old primary into a replica. An election
+// that has to be repeated adds to the pause.
+//
+//   - After a crash behind Sentinel, take the longer of restart and down-after-milliseconds + 2 s. Add 8 to 18 s, and sync.
+//   - After SENTINEL FAILOVER, it is 8 to 18 s plus sync.
+//   - After a crash on a Cluster, take the longer of restart and 1.5 × cluster-node-timeout + 1 s. Add sync.
+//   - After CLUSTER FAILOVER, there is almost none.
+//
 // Source: WAIT, https://redis.io/docs/latest/commands/wait/
 func Replicas(n int) Option {
 	return option(func(e *engine) error {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const differencesPage = "docs/stores/differences.md"
+const differencesPage = "internal/lab/compat/differences.md"
 
 // difference is a known way in which stores depart from the state machine. Its pattern matches
 // lines of the form "STEP on SITUATION: FIELD is GOT, not WANT (STORE)".

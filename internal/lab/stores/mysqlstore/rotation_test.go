@@ -31,7 +31,7 @@ func (d database) user(t *testing.T) (account, dsn string) {
 	return account, strings.Replace(d.dsn, mysqlserver.User, d.name, 1)
 }
 
-// openWithSecret is quoted by the manual.
+// The manual links to openWithSecret.
 func openWithSecret(dsn string, currentPassword func(context.Context) (string, error)) (*mysqlstore.Store, error) {
 	config, err := mysql.ParseDSN(dsn)
 	if err != nil {
