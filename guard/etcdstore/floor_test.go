@@ -19,7 +19,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/memstore"
 )
 
-// raiseTokens is the step that the manual gives for a move from another store.
+// raiseTokens is the step that the package comment gives for a move from another store.
 func raiseTokens(ctx context.Context, store *etcdstore.Store) error {
 	lease, err := store.Acquire(ctx, guard.Request{
 		Name: "raise-tokens", Owner: rand.Text()[:22], TTL: time.Minute,

@@ -4,6 +4,8 @@
 //
 //	store, err := kubestore.InCluster("")
 //
+// guard.Try allows 1 s, in which a new name needs four requests. On a slower link use guard.Wait.
+//
 // # Clocks
 //
 // Clients need no synchronized clocks. A process that has seen the last write of a Lease

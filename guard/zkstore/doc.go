@@ -21,6 +21,7 @@
 //
 // # Limits
 //
+//   - guard.Try allows 1 s, in which a new name needs six round trips. On a slower link use guard.Wait.
 //   - The watch of a waiter that gave up stays until the node next changes, because the client cannot cancel it.
 //   - Each name of the last ten minutes has two nodes. A list or a clean-up fetches all names at once, at 44 bytes each,
 //     and other requests wait for that. Beyond 23,000 names, zkCli.sh needs a larger jute.maxbuffer.

@@ -277,7 +277,7 @@ func TestWildcardsAndOptionalParametersAreKeys(t *testing.T) {
 	}
 }
 
-// refusalAsError keeps Fiber's idempotency and cache from storing a refusal. The manual shows it.
+// refusalAsError keeps Fiber's idempotency and cache from storing a refusal. The package comment refers to it.
 func refusalAsError(c *fiber.Ctx) error {
 	err := c.Next()
 	if err == nil && c.GetRespHeader("Retry-After") != "" {
@@ -312,7 +312,7 @@ func TestARouteCanGoOnWithoutItsLock(t *testing.T) {
 	assert.Equal(t, "paid", post(t, app, "/orders/42").body)
 }
 
-// The manual states this limit.
+// The package comment states this limit.
 func TestAStreamWriterOutlivesTheLock(t *testing.T) {
 	s, returned := newShop(t), make(chan struct{})
 	app := route(func(c *fiber.Ctx) error {
