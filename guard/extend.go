@@ -41,7 +41,7 @@ func (n Name) Describe() (Call, error) {
 }
 
 // Closed returns a channel that is closed once [Guard.Close] or [Guard.Shutdown] has been called;
-// nil for a bad name.
+// nil for a bad name. All names of a Guard and its classes share that channel.
 func (n Name) Closed() <-chan struct{} {
 	if n.check() != nil {
 		return nil

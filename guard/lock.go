@@ -25,7 +25,9 @@ type Lock struct {
 // if it fails, and return its error, which reports a loss.
 //
 // A Lock that is never released does not expire while the process lives, not even when ctx ends. [MaxHold]
-// limits that. A Lock cannot be released by another process; the manual has a recipe for reservations.
+// limits that. A Lock cannot be released by another process; use a [reservation] for that.
+//
+// [reservation]: https://github.com/holdfast-go/holdfast/blob/main/docs/values.md#reservations
 func Acquire(ctx context.Context, n Name) (*Lock, error) {
 	c, err := acquire(ctx, n, n.waits(), plainLock)
 	if err != nil {

@@ -3,10 +3,12 @@ package httpguard_test
 import (
 	"context"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
@@ -110,5 +112,30 @@ func TestIdempotentFreesTheKeyIfAnInnerLockRefusesButNotIfTheHandlerHasBegun(t *
 		h, _ := s.replica(func(w http.ResponseWriter, r *http.Request) { httpguard.Error(w, r, guard.ErrHeld) })
 		answers(t, h, payment(), 500)
 		answers(t, h, payment(), 500)
+	})
+}
+
+// The manual states this limit. A replica that is cut off for good looks like one that has crashed.
+func TestTheKeyOfARequestThatOnlyWaitedForAnInnerLockIsUsedUpByACrash(t *testing.T) {
+	withService(t, 0, func(t *testing.T, s *service) {
+		user := httpguard.Header("User")
+		replica := func() (http.Handler, *guard.Guard, *link) {
+			k := &link{Store: s.store}
+			locks, err := guard.New(k)
+			require.NoError(t, err)
+			handler := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { s.runs.Add(1) })
+			return httpguard.Idempotent(locks, user, time.Hour)(httpguard.New(locks, user)(handler)), locks, k
+		}
+		crashing, _, crashingLink := replica()
+		survivor, locks, _ := replica()
+
+		held, err := guard.Acquire(t.Context(), locks.Name("ann"))
+		require.NoError(t, err)
+		time.AfterFunc(time.Second, func() { crashingLink.cut.Store(true) })
+		crashing.ServeHTTP(httptest.NewRecorder(), payment())
+		require.NoError(t, held.Release())
+
+		time.Sleep(time.Minute)
+		assert.Contains(t, answers(t, survivor, payment(), http.StatusInternalServerError).Body.String(), `"code":"lost"`)
 	})
 }
