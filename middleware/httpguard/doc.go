@@ -52,12 +52,13 @@
 // A body is application/problem+json (RFC 9457), and never names the lock or its holder. [Respond] replaces it. Its
 // field "code" has one of these values:
 //
-//	409       contended
-//	503       unavailable or closed
-//	400-413   invalid, or fence_stale for 412
-//	500       lost or fence_stale if the outcome is unknown
-//	500       nested, unsupported or invalid for a mistake in the program
-//	500       other for any remaining error
+//	409            contended
+//	503            unavailable or closed
+//	400, 408, 413  invalid
+//	412            fence_stale
+//	500            lost or fence_stale if the outcome is unknown
+//	500            nested, unsupported or invalid for a mistake in the program
+//	500            other for any remaining error
 //
 // If a handler passes such a remaining error to Error after the request's own lease was lost, the code is lost. The
 // lease of an idempotency key does not count for that, since its loss does not cancel the handler.
@@ -65,7 +66,7 @@
 // Retry-After is what is left of the holder's lease, but at most 5 s, or 1 s for a 503. Up to a second is added
 // at random. The 503 of an http.TimeoutHandler has neither that header nor a code, and its handler may have run.
 //
-// If your own shutdown cancels requests, cancel them with a cause, as [signal.NotifyContext] does. Without one they
+// If your own shutdown cancels requests, cancel them with a cause, as [os/signal.NotifyContext] does. Without one they
 // look like requests whose clients have left, and get 499.
 //
 // # Holding the lock
@@ -96,7 +97,7 @@
 //   - Over HTTP/2 the bodies that wait can fill the window of their connection, so that a holder on that connection
 //     cannot read its own. Set an [http.HTTP2Config] in which MaxConcurrentStreams times
 //     MaxReceiveBufferPerStream is less than MaxReceiveBufferPerConnection, such as 60, 64 KiB and 4,000,000. An upload
-//     then sends that much per round trip. If their length is known, you can raise ReadAhead instead.
+//     then sends 64 KiB per round trip. If their length is known, you can raise ReadAhead instead.
 //   - A client that sends slowly holds the lock for as long.
 //   - Over HTTP/1.1 the server does not notice a client that leaves during the
 //     wait, and the handler runs for nobody.

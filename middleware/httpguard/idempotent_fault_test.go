@@ -115,27 +115,31 @@ func TestIdempotentFreesTheKeyIfAnInnerLockRefusesButNotIfTheHandlerHasBegun(t *
 	})
 }
 
-// The manual states this limit. A replica that is cut off for good looks like one that has crashed.
-func TestTheKeyOfARequestThatOnlyWaitedForAnInnerLockIsUsedUpByACrash(t *testing.T) {
-	withService(t, 0, func(t *testing.T, s *service) {
-		user := httpguard.Header("User")
-		replica := func() (http.Handler, *guard.Guard, *link) {
-			k := &link{Store: s.store}
+// The manual states this limit. A replica that is cut off for long looks like one that has crashed.
+func TestOnlyALongOutageUsesUpTheKeyOfARequestThatWaitedForAnInnerLock(t *testing.T) {
+	for outage, want := range map[time.Duration]struct{ status, runs int }{
+		50 * time.Second: {http.StatusOK, 1},
+		2 * time.Minute:  {http.StatusInternalServerError, 0},
+	} {
+		withService(t, want.runs, func(t *testing.T, s *service) {
+			user, k := httpguard.Header("User"), &link{Store: s.store}
 			locks, err := guard.New(k)
 			require.NoError(t, err)
 			handler := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { s.runs.Add(1) })
-			return httpguard.Idempotent(locks, user, time.Hour)(httpguard.New(locks, user)(handler)), locks, k
-		}
-		crashing, _, crashingLink := replica()
-		survivor, locks, _ := replica()
+			route := httpguard.Idempotent(locks, user, time.Hour)(httpguard.New(locks, user)(handler))
 
-		held, err := guard.Acquire(t.Context(), locks.Name("ann"))
-		require.NoError(t, err)
-		time.AfterFunc(time.Second, func() { crashingLink.cut.Store(true) })
-		crashing.ServeHTTP(httptest.NewRecorder(), payment())
-		require.NoError(t, held.Release())
+			other, err := guard.New(s.store)
+			require.NoError(t, err)
+			held, err := guard.Acquire(t.Context(), other.Name("ann"))
+			require.NoError(t, err)
 
-		time.Sleep(time.Minute)
-		assert.Contains(t, answers(t, survivor, payment(), http.StatusInternalServerError).Body.String(), `"code":"lost"`)
-	})
+			time.AfterFunc(time.Second, func() { k.cut.Store(true) })
+			time.AfterFunc(outage, func() { k.cut.Store(false) })
+			route.ServeHTTP(httptest.NewRecorder(), payment())
+			require.NoError(t, held.Release())
+
+			time.Sleep(outage + time.Minute)
+			answers(t, route, payment(), want.status)
+		})
+	}
 }

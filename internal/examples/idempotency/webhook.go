@@ -29,7 +29,9 @@ func Webhook(sender, header string) httpguard.Key {
 // Idempotent would replay the failure to each redelivery. A handler that fails must therefore leave no effects
 // behind, for example by rolling back its transaction.
 //
-// After a crash or a panic the outcome is unknown, so redeliveries get 500 with the code "lost" until the id is freed.
+// It does not cover an unknown outcome, as after a crash, a panic, a lost lock or a handler that was cancelled before
+// it answered. Redeliveries then get 500 with the code "lost" until the id is freed. So do those after a c.Error of gin,
+// unless the middleware that answers for it comes after Idempotent.
 func RerunFailures() httpguard.Option {
 	return httpguard.FreeKeyIf(func(status int, _ http.Header) bool { return status >= http.StatusBadRequest })
 }

@@ -1,14 +1,19 @@
 package idempotency_test
 
 import (
+	"errors"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/gin-gonic/gin"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/internal/examples/idempotency"
+	"github.com/holdfast-go/holdfast/middleware/ginguard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
@@ -52,6 +57,31 @@ func TestARedeliveryRunsAfterAFailureButNotAfterASuccess(t *testing.T) {
 		for _, want := range []string{"500 ", "400 ", "200 ", "200 "} {
 			assert.Equal(t, want, s.post(replica, delivery("a")))
 		}
+	})
+}
+
+func TestARedeliveryRunsAfterAnErrorOfGinOnlyIfThatIsAnsweredInsideIdempotent(t *testing.T) {
+	answerErrors := func(c *gin.Context) {
+		c.Next()
+		if len(c.Errors) > 0 && !c.Writer.Written() {
+			c.String(http.StatusInternalServerError, "failed")
+		}
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s := &service{t: t, store: memstore.New()}
+		fail := func(c *gin.Context) { _ = c.Error(errors.New("the database is down")) }
+		once := ginguard.Idempotent(s.newGuard(), idempotency.Webhook("bank", "Webhook-Id"), time.Hour, idempotency.RerunFailures())
+		gin.SetMode(gin.TestMode)
+		inside, outside := gin.New(), gin.New()
+		inside.POST("/", once, answerErrors, func(*gin.Context) { s.runs.Add(1) }, fail)
+		outside.POST("/", answerErrors, once, fail)
+
+		assert.Equal(t, "500 failed", s.post(inside, delivery("a")))
+		assert.Equal(t, "500 failed", s.post(inside, delivery("a")))
+		assert.Equal(t, int32(2), s.runs.Load())
+
+		assert.Equal(t, "500 failed", s.post(outside, delivery("b")))
+		assert.Equal(t, "500 lost", s.post(outside, delivery("b")))
 	})
 }
 

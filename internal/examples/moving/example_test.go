@@ -15,7 +15,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/examples/moving"
 )
 
-// docs/moving.md quotes these calls.
+// docs/moving.md quotes the call for redsync.
 func ExampleDo() {
 	ctx, id := context.Background(), "42"
 	bill := func(context.Context) error { return nil }

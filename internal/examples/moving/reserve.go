@@ -9,8 +9,11 @@ import (
 	"github.com/holdfast-go/holdfast/internal/examples/reservation"
 )
 
-// Reserve is [reservation.Reserve] for code that leaves its old lock in place until it expires. It takes old too,
-// which must not wait, and must expire after d. It returns false if either is taken.
+// Reserve is for code that leaves its old lock in place until it expires. It takes old, which must not wait and must
+// expire after d, and then makes a reservation. It returns false if either is taken. Unlike [reservation.Reserve] it cannot
+// extend a reservation, because the old lock refuses the same id too.
+//
+// Copy package reservation with this file, and change the import.
 func Reserve(ctx context.Context, name guard.Name, old OldLock, id string, d time.Duration) (bool, error) {
 	_, err := old.Lock(ctx)
 	if errors.Is(err, errNotOwner) {

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-redsync/redsync/v4"
+	"github.com/go-redsync/redsync/v4/redis/goredis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -53,6 +55,38 @@ func TestTheMiddleReleaseGivesTheOldLockBackIfTheLastHasAReservation(t *testing.
 		assert.False(t, reserved)
 		assert.NoError(t, m.peer.alone(t.Context(), m.rdb, longLived, func(context.Context) error { return nil }))
 	})
+}
+
+// docs/moving.md quotes how this test reserves.
+func TestAnEarlyEndFreesTheNameOnlyIfItEndsBothHalves(t *testing.T) {
+	for name, ends := range map[string]struct{ oldLock, reservation bool }{
+		"by the old release":    {oldLock: true},
+		"by the middle release": {oldLock: true, reservation: true},
+		"by the last release":   {reservation: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMiddle(t, redsyncPeer)
+			ctx, seat, rs := t.Context(), m.name, redsync.New(goredis.NewPool(m.rdb))
+			reserve := func(id string) bool {
+				withID := redsync.WithGenValueFunc(func() (string, error) { return id, nil }) // The id is the old lock's value too.
+				mutex := rs.NewMutex("seat:12A", redsync.WithExpiry(10*time.Minute), redsync.WithTries(1), withID)
+				reserved, err := moving.Reserve(ctx, seat, moving.Redsync(mutex), id, 10*time.Minute)
+				require.NoError(t, err)
+				return reserved
+			}
+			require.True(t, reserve("ann"))
+
+			if ends.oldLock {
+				_, err := rs.NewMutex("seat:12A", redsync.WithValue("ann")).UnlockContext(ctx)
+				require.NoError(t, err)
+			}
+			if ends.reservation {
+				_, err := reservation.End(ctx, seat, "ann")
+				require.NoError(t, err)
+			}
+			assert.Equal(t, ends.oldLock && ends.reservation, reserve("bob"))
+		})
+	}
 }
 
 func TestAnOutageOfTheOldLockIsNotTakenForAReservation(t *testing.T) {
