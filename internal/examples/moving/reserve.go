@@ -10,8 +10,10 @@ import (
 )
 
 // Reserve is for code that leaves its old lock in place until it expires. It takes old, which must not wait and must
-// expire after d, and then makes a reservation. It returns false if either is taken. Unlike [reservation.Reserve] it cannot
-// extend a reservation, because the old lock refuses the same id too.
+// expire after d, and then makes a reservation. It returns false if either is taken.
+//
+// Do not call it again with an id that has succeeded. If the id is the old lock's value, redsync unlocks that after its
+// failed attempt, and an old replica could take it before the next one.
 //
 // Copy package reservation with this file, and change the import.
 func Reserve(ctx context.Context, name guard.Name, old OldLock, id string, d time.Duration) (bool, error) {
