@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
-# Tests guard/redisstore on the newest Redis and the newest Valkey that Debian has:
+# Tests guard/redisstore on the current Redis, which .ci/setup installs, and on the Redis and the
+# Valkey of Debian testing, whose Redis is older:
 #
 #	.ci/servers.sh [GO-TEST-ARGUMENT]...
 #
-# They are unpacked into .servers, with the libraries that they need; nothing is
-# installed. Remove that folder to get newer ones. Any test can start them:
+# Debian's are unpacked into .servers, with the libraries that they need. Remove that folder to get
+# newer ones. Any test can start them:
 #
 #	HOLDFAST_REDIS_SERVER=$PWD/.servers/valkey-server go test ./cmd/...
 #
-# It needs Debian 12 or newer. Elsewhere it does nothing, and fails if CI is set.
+# They need Debian 12 or newer. Elsewhere only the current Redis is tested, and the script fails if
+# CI is set.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . .ci/lib.sh
@@ -36,7 +38,7 @@ unpack() {
 		Dir::Cache "$apt";
 		Debug::NoLocking "true";
 	END
-	export APT_CONFIG=$apt/conf
+	local -x APT_CONFIG=$apt/conf
 	apt-get update -qq
 	apt-get install -qq -y --no-install-recommends --download-only redis-server valkey-server
 	for package in "$apt"/archives/*.deb; do dpkg-deb -x "$package" "$dir"; done
@@ -54,20 +56,30 @@ starter() {
 
 if [ ! -x "$dir/valkey-server" ]; then
 	from=$(archive)
-	if [ -z "$from" ]; then
-		echo "servers: NOT TESTED WITH THE NEWEST REDIS AND VALKEY: this is no Debian" >&2
-		[ -z "${CI:-}" ] || exit 1
-		exit 0
+	if [ -n "$from" ]; then
+		rm -rf "$dir"
+		unpack "$from"
+		starter redis-server
+		starter valkey-server
 	fi
-	rm -rf "$dir"
-	unpack "$from"
-	starter redis-server
-	starter valkey-server
 fi
-failed=0
-for server in redis-server valkey-server; do
-	export HOLDFAST_REDIS_SERVER=$dir/$server
-	"$HOLDFAST_REDIS_SERVER" --version
-	test_some ./guard/redisstore -timeout 15m "$@" || failed=$((failed + 1))
+
+# Some tests start the Valkey of .ci/setup, whichever server the others run on.
+bash .ci/setup redis-current valkey
+servers=("${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/redis-server/bin/redis-server")
+failed=
+if [ -x "$dir/valkey-server" ]; then
+	servers+=("$dir/redis-server" "$dir/valkey-server")
+else
+	echo "servers: NOT TESTED WITH DEBIAN'S REDIS AND VALKEY: this is no Debian" >&2
+	[ -z "${CI:-}" ] || failed=" Debian's"
+fi
+
+for server in "${servers[@]}"; do
+	"$server" --version
+	HOLDFAST_REDIS_SERVER=$server test_some ./guard/redisstore -timeout 15m "$@" || failed="$failed $server"
 done
-exit "$failed"
+if [ -n "$failed" ]; then
+	echo "servers: failed on$failed" >&2
+	exit 1
+fi
