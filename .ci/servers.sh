@@ -46,11 +46,15 @@ unpack() {
 }
 
 # starter SERVER writes a script that starts it with the libraries beside it, which
-# are newer than the machine's.
+# are newer than the machine's. It finds them from its own path, so the checkout may move.
 starter() {
-	local lib
-	lib=$(dirname "$dir"/usr/lib/*/ld-linux*)
-	printf '#!/bin/sh\nexec %s --library-path %s %s "$@"\n' "$lib"/ld-linux* "$lib" "$dir/usr/bin/$1" >"$dir/$1"
+	cat >"$dir/$1" <<-'END'
+		#!/bin/sh
+		usr=$(dirname "$0")/usr
+		for loader in "$usr"/lib/*/ld-linux*; do
+			exec "$loader" --library-path "${loader%/*}" "$usr/bin/${0##*/}" "$@"
+		done
+	END
 	chmod +x "$dir/$1"
 }
 
@@ -71,13 +75,14 @@ failed=
 if [ -x "$dir/valkey-server" ]; then
 	servers+=("$dir/redis-server" "$dir/valkey-server")
 else
-	echo "servers: NOT TESTED WITH DEBIAN'S REDIS AND VALKEY: this is no Debian" >&2
+	echo "servers: NOT TESTED WITH DEBIAN'S REDIS AND VALKEY: apt has no Debian archive under this system's codename" >&2
 	[ -z "${CI:-}" ] || failed=" Debian's"
 fi
 
+export CI=true # Tests that cannot find their server must fail, not skip.
 for server in "${servers[@]}"; do
-	"$server" --version
-	HOLDFAST_REDIS_SERVER=$server test_some ./guard/redisstore -timeout 15m "$@" || failed="$failed $server"
+	export HOLDFAST_REDIS_SERVER=$server
+	"$server" --version && test_some ./guard/redisstore -timeout 15m "$@" || failed="$failed $server"
 done
 if [ -n "$failed" ]; then
 	echo "servers: failed on$failed" >&2

@@ -18,9 +18,10 @@ const (
 	debianValkey = ".servers/valkey-server"
 )
 
-// goOnServer stands in for the go command. It logs the server under test, and fails on $FAILS.
+// goOnServer stands in for the go command. It logs the server under test, and fails on $FAILS. Without
+// CI it passes silently, like tests that skip.
 const goOnServer = `#!/bin/sh
-[ "$1" = test ] || exit 0
+[ "$1" = test ] && [ -n "$CI" ] || exit 0
 server=${HOLDFAST_REDIS_SERVER#"$PWD"/}
 echo "$server" >>tested
 [ "$server" != "$FAILS" ]
@@ -72,6 +73,13 @@ func TestServersNamesTheServerThatFailsAndTestsTheOthers(t *testing.T) {
 		assert.Regexp(t, `failed on \S+/`+server+"\n", run.output)
 		assert.Equal(t, all, run.tested)
 	}
+}
+
+func TestServersGoesOnAfterAServerThatDoesNotStart(t *testing.T) {
+	run := runServers(t, []string{currentRedis, debianValkey})
+	assert.False(t, run.passed, run.output)
+	assert.Regexp(t, `failed on \S+/`+debianRedis+"\n", run.output)
+	assert.Equal(t, []string{currentRedis, debianValkey}, run.tested)
 }
 
 func TestServersWithoutDebianTestsTheCurrentRedisAndFailsOnlyInCI(t *testing.T) {
