@@ -45,7 +45,7 @@ func W1(r *Run, l Load) error {
 func (r *Run) w1(s session, dur time.Duration) (Metrics, error) {
 	ctx, cancel := s.context(dur + hangs)
 	defer cancel()
-	name := []string{"w1-" + s.Name}
+	name := []string{r.newName()}
 	for range 100 {
 		if err := s.pair(ctx, name); err != nil {
 			return nil, err

@@ -3,7 +3,6 @@ package work
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -33,7 +32,7 @@ type lanes struct {
 func (r *Run) w2(s session, shape Shape, dur time.Duration) (Metrics, error) {
 	names := make([]string, shape.Goroutines)
 	for i := range names {
-		names[i] = fmt.Sprintf("w2-%s-%d", s.Name, i)
+		names[i] = r.newName()
 	}
 	groups := slices.Collect(slices.Chunk(names, s.batch()))
 	l := &lanes{session: s, gate: make(chan struct{}), took: make([]stats.Hist, len(groups)), errs: make([]error, len(groups))}

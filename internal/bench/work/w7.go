@@ -47,13 +47,13 @@ func W8(r *Run, l Load) error {
 // elsewhere is a workload without Redis.
 func (r *Run) elsewhere(workload string, l Load) error {
 	return r.eachSession(workload, l, func(s session, shape Shape, _ int) (Metrics, error) {
-		return pairs(s, shape, shape.dur(l))
+		return pairs(s, s.Name, shape, shape.dur(l))
 	})
 }
 
 // pairs lets everybody finish who has begun in time: a call that is cut off would cost its
-// connection.
-func pairs(s session, shape Shape, dur time.Duration) (Metrics, error) {
+// connection. The names of its locks begin with prefix.
+func pairs(s session, prefix string, shape Shape, dur time.Duration) (Metrics, error) {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), dur+10*hangs, errHung)
 	defer cancel()
 	took, errs := make([]stats.Hist, shape.Goroutines), make([]error, shape.Goroutines)
@@ -61,9 +61,9 @@ func pairs(s session, shape Shape, dur time.Duration) (Metrics, error) {
 	var all sync.WaitGroup
 	start := time.Now()
 	for i := range shape.Goroutines {
-		name := fmt.Sprintf("%s-%d", s.Name, i)
+		name := fmt.Sprintf("%s-%d", prefix, i)
 		if shape.One {
-			name = s.Name
+			name = prefix
 		}
 		all.Go(func() {
 			for last := start; errs[i] == nil && last.Sub(start) < dur; {

@@ -1,7 +1,6 @@
 package work
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/bench/stats"
@@ -108,17 +107,10 @@ func (r *Run) alone(clients []session, shape Shape, dur time.Duration) (Metrics,
 	}, nil
 }
 
-// newName returns one that no server knows: what is left of a name for a minute changes how it is
-// asked for.
-func (r *Run) newName() string {
-	r.names++
-	return fmt.Sprintf("w9-%d", r.names)
-}
-
 // together is many goroutines of one process.
 func (r *Run) together(clients []session, shape Shape, dur time.Duration) (Metrics, error) {
 	meter := startMeter(r.Servers[:1])
-	m, err := pairs(clients[0], shape, dur)
+	m, err := pairs(clients[0], r.newName(), shape, dur)
 	u := meter.stop()
 	if err != nil {
 		return nil, err

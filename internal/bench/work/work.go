@@ -184,6 +184,13 @@ func (r *Run) flushIfFailed(m Metrics, err error) (Metrics, error) {
 	return m, err
 }
 
+// newName returns a name that no server knows, so that a measurement does not depend on earlier ones. A short stall
+// of Redis can leave tombstones, and holdfast then uses longer scripts for those names for a minute.
+func (r *Run) newName() string {
+	r.names++
+	return fmt.Sprintf("name-%d", r.names)
+}
+
 // of returns those that take part in a workload and shape.
 func (r *Run) of(workload string, s Shape) []contest.Contestant {
 	var of []contest.Contestant
