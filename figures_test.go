@@ -73,6 +73,7 @@ func TestTheReadmeQuotesTheBenchmark(t *testing.T) {
 	const (
 		arrivals = "70 arrivals a second on 4 replicas, one name, held 5ms, round trip 2ms,"
 		loop     = "8 goroutines on 8 replicas, one name, held 5ms, round trip 2ms,"
+		overload = " arrivals a second on 3 replicas, one name, held 100ms, deadline 2s,"
 	)
 	groups := []struct {
 		title string
@@ -93,6 +94,11 @@ func TestTheReadmeQuotesTheBenchmark(t *testing.T) {
 			{workload: "W3", shape: "64 goroutines, on", column: "acquisitions/s"},
 			{workload: "W4", shape: "4 processes of 1 goroutine, on", column: "acquisitions/s"},
 			{workload: "W6", shape: "Healthy", column: "pair p50 µs", holdfast: "holdfast-quorum", servers: "-5"},
+		}},
+		{"**An overloaded lock on loopback: 3 replicas, 100 ms of work, a deadline of 2 s**", []speedRow{
+			{workload: "W14", shape: "20" + overload, column: "finished/s"},
+			{workload: "W14", shape: "20" + overload, column: "p50 ms"},
+			{workload: "W14", shape: "100" + overload, column: "finished/s"},
 		}},
 	}
 	pages := readPages(t)
