@@ -95,7 +95,7 @@ func TestTheReadmeQuotesTheBenchmark(t *testing.T) {
 			{workload: "W4", shape: "4 processes of 1 goroutine, on", column: "acquisitions/s"},
 			{workload: "W6", shape: "Healthy", column: "pair p50 µs", holdfast: "holdfast-quorum", servers: "-5"},
 		}},
-		{"**An overloaded lock on loopback: 3 replicas, 100 ms of work, a deadline of 2 s**", []speedRow{
+		{"**One lock overloaded for a minute: loopback, 3 replicas, 100 ms of work, a deadline of 2 s**", []speedRow{
 			{workload: "W14", shape: "20" + overload, column: "finished/s"},
 			{workload: "W14", shape: "20" + overload, column: "p50 ms"},
 			{workload: "W14", shape: "100" + overload, column: "finished/s"},
