@@ -123,10 +123,11 @@ func TestCommandCanReadFromTheTerminal(t *testing.T) {
 	assert.Equal(t, 0, p.ProcessState.ExitCode())
 }
 
+// The script polls for its trap, since dash delays the trap for a signal that arrives just before read blocks.
 func TestCtrlCReachesTheCommandOnce(t *testing.T) {
 	s := redistest.Shared(t)
 	p := clitest.Command(append([]string{"run"}, clitest.On(s, redistest.Unique(t), []string{"--", "sh", "-c",
-		`trap 'echo caught' INT; echo up; read a; read b; echo $b; exit 5`})...)...)
+		`trap 'echo caught; trapped=1' INT; echo up; until [ $trapped ]; do :; done; read b; echo $b; exit 5`})...)...)
 	k := sit(t, p)
 	k.sees("up")
 	k.press("\x03")
@@ -134,7 +135,7 @@ func TestCtrlCReachesTheCommandOnce(t *testing.T) {
 	k.press("x\ny\n")
 	_ = p.Wait()
 	assert.Equal(t, 5, p.ProcessState.ExitCode())
-	k.sees("y")
+	assert.NotContains(t, k.sees("y"), "caught")
 	assert.NotContains(t, k.seen, "caught")
 }
 
