@@ -247,3 +247,38 @@ func TestAPrimaryThatCannotWriteStillReportsALostLease(t *testing.T) {
 		assert.Empty(t, s.Keys(""))
 	}
 }
+
+// Unlike Redis, miniredis before 2.41 creates a missing key for an empty SETRANGE. Such a key would never expire.
+func TestTheProbeForAFormerPrimaryCreatesNoKeyOnMiniredis(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	rdb := s.Client(t, redistest.Unhurried)
+	rdb.AddHook(dialect(`if name == 'SETRANGE' then call('SETNX', (...), '') end`))
+	store := newStore(t, rdb)
+	for _, r := range []guard.Request{request("x"), permit("shared")} {
+		l := acquire(t, store, r)
+		require.NoError(t, rdb.Del(t.Context(), leaseKey(r.Name)).Err())
+
+		_, err := store.Renew(t.Context(), l)
+		assert.ErrorIs(t, err, guard.ErrLost, r.Name)
+		assert.Zero(t, rdb.Del(t.Context(), leaseKey(r.Name)).Val(), "after the renewal of %s", r.Name)
+
+		assert.ErrorIs(t, store.Release(t.Context(), l), guard.ErrLost, r.Name)
+		nothingLeft(t, s, r.Name)
+	}
+}
+
+func TestTheProbeForAFormerPrimaryLeavesTheSetOfAnotherProgramAlone(t *testing.T) {
+	t.Parallel()
+	rdb := redistest.Start(t).Client(t)
+	store := newStore(t, rdb)
+	for _, r := range []guard.Request{request("x"), permit("shared")} {
+		l, key := acquire(t, store, r), leaseKey(r.Name)
+		require.NoError(t, rdb.Del(t.Context(), key).Err())
+		require.NoError(t, rdb.ZAdd(t.Context(), key, redis.Z{Member: ""}).Err())
+
+		_, err := store.Renew(t.Context(), l)
+		assert.ErrorIs(t, err, guard.ErrLost, r.Name)
+		assert.EqualValues(t, 1, rdb.ZCard(t.Context(), key).Val(), r.Name)
+	}
+}
