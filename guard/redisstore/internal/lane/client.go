@@ -54,3 +54,14 @@ func (c clientLimits) silence(trip time.Duration) time.Duration {
 }
 
 func (c clientLimits) canCheck() bool { return c.minSilence > 0 }
+
+// usesTLS cannot see the TLS of a wrapped client, or of a Dialer whose client has no TLSConfig.
+func usesTLS(rdb redis.UniversalClient) bool {
+	switch c := rdb.(type) {
+	case *redis.Client:
+		return c.Options().TLSConfig != nil
+	case *redis.ClusterClient:
+		return c.Options().TLSConfig != nil
+	}
+	return false
+}
