@@ -86,7 +86,10 @@ func (l *lane) metFormerPrimary(q *Request) bool {
 // connections includes those that are in use, since they return to the pool. It is 0 if a wrapper of the client panics.
 func (l *lane) connections() int {
 	defer storekit.Recover(Panicked, new(error))
-	stats := l.rdb.PoolStats()
+	return totalConnections(l.rdb.PoolStats())
+}
+
+func totalConnections(stats *redis.PoolStats) int {
 	if stats.PipelineStats == nil {
 		return int(stats.TotalConns)
 	}

@@ -12,35 +12,59 @@ import (
 // processes of a fleet meet a stall together. So their checks and their growing pools would keep it slow for ever.
 //
 //  1. Once a check dials, the lane suspects a stall, and batches wait for the connections that the pool has.
-//  2. A late answer confirms the stall, and pauses the checks.
+//  2. Further checks pause while silence has another explanation than a dead connection: a late answer, or an empty pool.
 //  3. A prompt answer ends the stall, unless a late one has only just come.
-//  4. A connection may still be dead, so a request whose lease is running out overrides the first two rules.
+//  4. If only the check's ping is prompt, a shard may be slow or writes may be paused. Batches then dial one at a time.
+//  5. A connection may still be dead, so a request whose lease is running out overrides the first two rules.
 
 const (
-	settleTime = 500 * time.Millisecond // If all pools grew right after the last late answer, the server would be slow again.
-	maxStall   = time.Minute            // A server that answers late for longer may have moved far away.
-
-	// A request needs this time and these round trips to get past dead connections, even after a checkPause.
-	recoveryTime  = time.Second
-	recoveryTrips = 15
-
-	maxUrgentDials = 2 // One dial may hang.
+	settleTime    = 500 * time.Millisecond // If all pools grew right after the last late answer, the server would be slow again.
+	maxStallPause = 10 * time.Second       // Even a fleet of thousands then dials less often than the server can accept.
+	maxStall      = time.Minute            // A server that answers late for longer may have moved far away.
 )
 
 // stall is what a lane knows of a server that may have stalled. The lane's mutex protects it.
 type stall struct {
-	node        *redis.Client // This is the client of that server, or nil if no stall is suspected.
-	since       time.Time     // The first check dialled at this time.
-	checksFrom  time.Time     // The checks pause until this time.
-	settledFrom time.Time     // From this time on, a prompt answer ends the stall.
+	node           *redis.Client // This is the client of that server, or nil if no stall is suspected.
+	accepts        bool          // The last check has got a prompt answer on its new connection.
+	lateSince      time.Time     // The first late answer came at this time.
+	explainedUntil time.Time     // Until this time, a late answer explains any silence.
+	settledFrom    time.Time     // From this time on, a prompt answer ends the stall.
 }
 
 func (s *stall) suspected() bool { return s.node != nil }
 
-// latePause is how long no check follows a late answer. It has to outlast both the gap before the next request
-// and the wait for that one's answer. But a connection that dies meanwhile is found that much later.
-func latePause(took time.Duration) time.Duration {
-	return min(10*took, maxSilence+2*took, answerWithin)
+// noteLate pauses the checks. The pause has to outlast both the gap before the next request and the wait for
+// that one's answer. But a connection that dies meanwhile is found that much later.
+func (s *stall) noteLate(took time.Duration, now time.Time) {
+	if s.lateSince.IsZero() {
+		s.lateSince = now
+	}
+	if s.accepts { // The next check has to show whether more than one shard is slow.
+		return
+	}
+	s.explainedUntil = now.Add(min(10*took, maxSilence+2*took, maxStallPause))
+	s.settledFrom = now.Add(settleTime)
+}
+
+// notePrompt shortens the pause of the checks, and reports whether the last late answer is long enough ago.
+func (s *stall) notePrompt(now time.Time) (settled bool) {
+	s.explainedUntil = s.settledFrom
+	return !now.Before(s.settledFrom)
+}
+
+// postpone returns when a check may begin that would otherwise begin at next.
+func (s *stall) postpone(next time.Time) time.Time {
+	if !s.suspected() {
+		return next
+	}
+	if totalConnections(s.node.PoolStats()) == 0 { // The silent batch is waiting for a handshake of its own.
+		next = next.Add(maxStallPause)
+	}
+	if s.explainedUntil.After(next) {
+		return s.explainedUntil
+	}
+	return next
 }
 
 // suspectStall is called before a check dials.
@@ -50,48 +74,47 @@ func (l *lane) suspectStall(node *redis.Client) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.stall.suspected() {
-		l.stall.since = time.Now()
-	}
-	l.stall.node = node
+	l.stall.node, l.stall.accepts = node, false
 }
 
-// judgeStallLocked takes the round trip of a batch, or of the ping on a new connection.
-func (l *lane) judgeStallLocked(took time.Duration, now time.Time) {
-	s := &l.stall
+func (l *lane) isLateLocked(took time.Duration) bool { return took > l.silence(l.link.shortest) }
+
+// noteAnswerLocked takes the round trip of a batch.
+func (l *lane) noteAnswerLocked(took time.Duration, now time.Time) {
 	switch {
-	case !s.suspected():
-		return
-	case took > l.silence(l.link.shortest):
-		s.checksFrom, s.settledFrom = now.Add(latePause(took)), now.Add(settleTime)
-	case now.Before(s.settledFrom):
-		s.checksFrom = s.settledFrom
+	case !l.stall.suspected():
+	case l.isLateLocked(took):
+		l.stall.noteLate(took, now)
+		l.checks.reschedule()
+		knowsDistance := l.link.shortest > 0 && now.Sub(l.stall.lateSince) < maxStall
+		if knowsDistance { // A slow server must not pass for a distant one, whose answers would count as prompt.
+			return
+		}
 	default:
-		*s = stall{}
-	}
-	l.checks.reschedule()
-}
-
-// noteTripLocked takes the round trip of a batch.
-func (l *lane) noteTripLocked(took time.Duration, now time.Time) {
-	l.judgeStallLocked(took, now)
-	// A slow server must not pass for a distant one, whose answers would all count as prompt.
-	isStalled := l.stall.suspected() && now.Sub(l.stall.since) < maxStall
-	if isStalled && took > l.link.shortest && l.link.shortest > 0 {
-		return
+		settled := l.stall.notePrompt(now)
+		l.checks.reschedule()
+		if settled {
+			l.stall = stall{}
+		}
 	}
 	l.link.noteTrip(took, now)
 }
 
-// notePing lets the waiting requests go if a new connection has answered promptly.
+// notePing takes the round trip of a check on its new connection.
 func (l *lane) notePing(took time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.stall.suspected() {
-		now := time.Now()
-		l.judgeStallLocked(took, now)
-		l.callLocked(untraced.Background, now)
+	if !l.stall.suspected() {
+		return
 	}
+	now := time.Now()
+	if l.isLateLocked(took) {
+		l.stall.noteLate(took, now)
+	} else {
+		l.stall.accepts = l.stall.notePrompt(now)
+	}
+	l.checks.reschedule()
+	l.callLocked(untraced.Background, now)
 }
 
 // awaitsConnectionLocked reports whether the next batch has to wait because go-redis would dial a stalled server for it.
@@ -100,48 +123,14 @@ func (l *lane) awaitsConnectionLocked() bool {
 		return false
 	}
 	pool := l.stall.node.PoolStats()
-	connections := int(pool.TotalConns)
-	if pool.PipelineStats != nil {
-		connections += int(pool.PipelineStats.TotalConns)
-	}
-	if l.urgent > 0 && l.queue.renewals.n > 0 {
-		dialing := l.flying + l.abandoned - connections
-		return dialing >= maxUrgentDials
+	hasUrgentRenewal := l.urgent > 0 && l.queue.renewals.n > 0
+	if l.stall.accepts || hasUrgentRenewal {
+		anotherIsDialing := l.flying+l.abandoned > totalConnections(pool)
+		return anotherIsDialing
 	}
 	isPipeline := l.queue.len() > 1 || l.replicas > 0
 	if isPipeline && pool.PipelineStats != nil {
 		pool = (*redis.PoolStats)(pool.PipelineStats)
 	}
 	return pool.IdleConns == 0 || l.flying >= int(pool.TotalConns) // A batch may not have taken its connection yet.
-}
-
-// Within says that q has to be answered before the end of a lease with this term. It becomes urgent in the last third.
-func (q *Request) Within(since, until time.Time) {
-	q.urgentFrom = until.Add(-max(until.Sub(since)/3, recoveryTime))
-}
-
-// watchUrgency counts q in [lane.urgent] from its time on, until stop is called.
-func (l *lane) watchUrgency(q *Request) (stop func()) {
-	l.mu.Lock()
-	from := q.urgentFrom.Add(-recoveryTrips * l.link.shortest)
-	l.mu.Unlock()
-	counted := make(chan struct{})
-	timer := time.AfterFunc(time.Until(from), func() {
-		defer close(counted)
-		l.addUrgent(1)
-	})
-	return func() {
-		if !timer.Stop() {
-			<-counted
-			l.addUrgent(-1)
-		}
-	}
-}
-
-func (l *lane) addUrgent(n int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.urgent += n
-	l.checks.reschedule()
-	l.callLocked(untraced.Background, time.Now())
 }
