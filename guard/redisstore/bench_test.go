@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -47,4 +48,29 @@ func BenchmarkDoDistinct(b *testing.B) {
 			}
 		}
 	})
+}
+
+// BenchmarkTLS is what TLS costs a lone caller. The store cannot see the TLS of a Dialer, so the
+// difference between the last two rows is the price of sending through a worker.
+func BenchmarkTLS(b *testing.B) {
+	secure := redistest.StartTLS(b)
+	inDialer := func(o *redis.Options) { o.Dialer, o.TLSConfig = redis.NewDialer(secure.Options()), nil }
+	for _, row := range []struct {
+		name string
+		rdb  *redis.Client
+	}{
+		{"without", redistest.Start(b).Client(b)},
+		{"Dialer", secure.Client(b, inDialer)},
+		{"TLSConfig", secure.Client(b)},
+	} {
+		b.Run(row.name, func(b *testing.B) {
+			n := newGuard(b, row.rdb).Name(newOwner()) // A stall could leave a tombstone that slows a used name.
+			b.ReportAllocs()
+			for b.Loop() {
+				if err := guard.Do(b.Context(), n, nothing); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
 }

@@ -1,6 +1,7 @@
 package redistest
 
 import (
+	"crypto/tls"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,7 @@ type setup struct {
 	bus   bool           // it needs a port for a Cluster's bus too
 	watch string         // what a Sentinel watches; empty for any other server
 	clock *time.Duration // offset of a wall clock that can be stepped
+	tls   *tls.Config    // Its clients need this. It is nil for a server without TLS.
 }
 
 // watchFile is where a Sentinel keeps its configuration and what it has seen.
@@ -45,6 +47,10 @@ func (like setup) commandLine(dir string, port int) []string {
 	if like.watch != "" {
 		role = []string{filepath.Join(dir, watchFile), "--sentinel"}
 	}
-	return slices.Concat(role, []string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", dir},
+	ports := []string{"--port", strconv.Itoa(port)}
+	if like.tls != nil {
+		ports = []string{"--port", "0", "--tls-port", strconv.Itoa(port)}
+	}
+	return slices.Concat(role, ports, []string{"--bind", "127.0.0.1", "--dir", dir},
 		like.args, []string{"--daemonize", "no", "--loglevel", "notice", "--logfile", ""})
 }

@@ -53,10 +53,10 @@ func (s *Server) Addr() string { return s.p.Addr() }
 // Port returns the port of Addr.
 func (s *Server) Port() int { return s.p.Port }
 
-// Options returns new client options for the server: address, and the password
+// Options returns new client options for the server: address, TLS, and the password
 // when it was started with --requirepass. All else is go-redis' default.
 func (s *Server) Options() *redis.Options {
-	return &redis.Options{Addr: s.Addr(), Password: s.password()}
+	return &redis.Options{Addr: s.Addr(), Password: s.password(), TLSConfig: s.setup.tls.Clone()}
 }
 
 func (s *Server) password() string {

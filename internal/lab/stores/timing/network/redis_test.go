@@ -2,6 +2,7 @@ package network_test
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"slices"
 	"testing"
@@ -61,6 +62,29 @@ func startRedis(t *testing.T) server {
 	only := redisServers{redistest.Start(t, appendOnly...)}
 	return server{process: only, open: func(t *testing.T, n *network) guard.Store {
 		return openRedis(t, redis.NewClient(&redis.Options{Addr: only[0].Addr(), Dialer: only.dialer(n, defaultDialTimeout)}))
+	}}
+}
+
+// startRedisWithTLS dials as go-redis does: the handshake is part of the dial, and only the timeout ends it.
+func startRedisWithTLS(t *testing.T) server {
+	only := redisServers{redistest.StartTLS(t, appendOnly...)}
+	return server{process: only, open: func(t *testing.T, n *network) guard.Store {
+		o, dial := only[0].Options(), only.dialer(n, defaultDialTimeout)
+		o.Dialer = func(_ context.Context, network, address string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(context.Background(), defaultDialTimeout)
+			defer cancel()
+			plain, err := dial(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			conn := tls.Client(plain, o.TLSConfig)
+			if err := conn.HandshakeContext(ctx); err != nil {
+				_ = plain.Close()
+				return nil, err
+			}
+			return conn, nil
+		}
+		return openRedis(t, redis.NewClient(o))
 	}}
 }
 

@@ -28,6 +28,7 @@ type row struct {
 
 var rows = []row{
 	{name: "Redis", pkg: "redisstore", heading: "Redis", start: startRedis, limitsDial: true},
+	{name: "Redis with TLS", pkg: "redisstore", heading: "Redis with TLS", start: startRedisWithTLS, limitsDial: true},
 	{name: "Sentinel", pkg: "redisstore", heading: "Sentinel", start: sentinelSetup{}.start, failsOver: true, limitsDial: true},
 	{
 		name: "Sentinel with Replicas", pkg: "redisstore", heading: "Sentinel with `Replicas`",
