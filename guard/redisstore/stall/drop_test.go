@@ -47,7 +47,7 @@ func TestALateAnswerFollowedByADropCostsNoLease(t *testing.T) {
 		options    []guard.Option
 	}{
 		"1.5 s":               {ttl: 1500 * ms, stall: 150 * ms},
-		"1.5 s, a long stall": {ttl: 1500 * ms, stall: 600 * ms},
+		"1.5 s, a long stall": {ttl: 1500 * ms, stall: 630 * ms},
 		"1.5 s, a permit":     {ttl: 1500 * ms, stall: 300 * ms, options: []guard.Option{guard.AtMost(2)}},
 		"4 s":                 {ttl: 4 * time.Second, stall: 900 * ms},
 	} {

@@ -53,6 +53,9 @@ func (c clientLimits) silence(trip time.Duration) time.Duration {
 	return min(c.minSilence+2*trip, maxSilence)
 }
 
+// answerSpread is how far apart answers may arrive after a stall. They all come at about the same time, and in any order.
+func (c clientLimits) answerSpread() time.Duration { return c.minSilence / 4 }
+
 func (c clientLimits) canCheck() bool { return c.minSilence > 0 }
 
 // usesTLS cannot see the TLS of a wrapped client, or of a Dialer whose client has no TLSConfig.

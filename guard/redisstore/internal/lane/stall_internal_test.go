@@ -218,6 +218,46 @@ func TestASlowShardBehindAProxyDoesNotHoldUpTheOthers(t *testing.T) {
 	})
 }
 
+// A late answer from one shard proves no stall, but one during the dial of the next check does.
+func TestAPromptPingCountsUntilTheNextCheck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, n := networkLane(t, 2*ms, 1, withTLS(redis.Options{}))
+		n.change(slowed("eval", time.Second))
+		insist(t, l)
+		time.Sleep(checkPause)
+
+		n.change(paused("", 2*time.Second))
+		keepAsking(t, l, 1500*ms)
+		assert.Equal(t, 1, n.count("hello"), "one check, and no connection for the pool")
+	})
+}
+
+func TestAPipelineDoesNotCountOnTheIdleConnectionsOfTheOtherPool(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, n := networkLane(t, 2*ms, 8, withTLS(redis.Options{PipelineReadBufferSize: 32 << 10}))
+		l.replication = replication{replicas: 1, limit: 10 * ms}
+		n.change(paused("", time.Second))
+		for range 6 {
+			q := releaseScript.fresh()
+			q.Confirm = true
+			ask(t.Context(), l, q)
+			time.Sleep(150 * ms)
+		}
+		assert.Equal(t, 2, n.count("hello"), "the first pipeline, and the check")
+	})
+}
+
+// The first answer is late, since no round trip is known yet.
+func TestADistantServerDoesNotCountAsStalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := networkLane(t, 300*ms, 1, withTLS(redis.Options{}))
+		keepAsking(t, l, 3*time.Second)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		assert.False(t, l.stall.suspected())
+	})
+}
+
 func TestAServerThatHasMovedFarAwayCountsAsStalledOnlyForAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, n := networkLane(t, 2*ms, 1, withTLS(redis.Options{}))
