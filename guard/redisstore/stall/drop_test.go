@@ -81,6 +81,28 @@ func TestALateAnswerFollowedByADropCostsNoLease(t *testing.T) {
 	}
 }
 
+// Both a call and the check are dialling when the drop comes, and these dials outlast the lease.
+func TestDroppedHandshakesCostNoLease(t *testing.T) {
+	simulate(t, func(t *testing.T, s *server) {
+		for _, ttl := range []time.Duration{1500 * ms, 3 * time.Second, 5 * time.Second} {
+			rdb := s.clientWithPool(t, 1)
+			locks := newGuard(t, rdb, guard.TTL(ttl))
+			held, err := hold(t.Context(), rdb, locks.Name(ttl.String()))
+			require.NoError(t, err)
+
+			s.drop()
+			s.occupy(200 * ms)
+			for i := range 3 {
+				go guard.Try(t.Context(), locks.Name(fmt.Sprint(ttl, i)), nothing)
+				time.Sleep(40 * ms)
+			}
+			s.drop()
+			time.Sleep(2 * ttl)
+			assert.NoError(t, held.Release(), ttl)
+		}
+	})
+}
+
 // Nothing renews a lease while its release is under way.
 func TestALateAnswerFollowedByADropCostsNoCoolDown(t *testing.T) {
 	simulate(t, func(t *testing.T, s *server) {

@@ -86,7 +86,7 @@ func (s *server) answerTime(request []byte) time.Time {
 	return answerAt
 }
 
-// drop silences all present connections, as a gateway does that has lost its table.
+// drop silences all present connections and handshakes, as a gateway does that has lost its table.
 func (s *server) drop() { s.dropped.Store(s.dials.Load()) }
 
 // client returns a client that counts as one with TLS. Its Dialer takes the place of the handshake.
@@ -104,8 +104,10 @@ func (s *server) client(t *testing.T, o redis.Options) *redis.Client {
 func (s *server) dial(timeout time.Duration) (net.Conn, error) {
 	number := s.dials.Add(1)
 	wait := time.Until(s.occupy(handshakeTime))
+	timedOut := time.After(timeout)
 	time.Sleep(min(wait, timeout))
-	if wait > timeout {
+	if wait > timeout || number <= s.dropped.Load() {
+		<-timedOut
 		return nil, context.DeadlineExceeded
 	}
 	c, err := net.Dial("tcp", s.addr)

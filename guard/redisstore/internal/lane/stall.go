@@ -122,9 +122,11 @@ func (l *lane) awaitsConnectionLocked() bool {
 	if !l.stall.suspected() {
 		return false
 	}
+	if l.hasUrgentRenewalsLocked() && l.urgent.mayDial() {
+		return false
+	}
 	pool := l.stall.node.PoolStats()
-	hasUrgentRenewal := l.urgent > 0 && l.queue.renewals.n > 0
-	if l.stall.accepts || hasUrgentRenewal {
+	if l.stall.accepts {
 		anotherIsDialing := l.flying+l.abandoned > totalConnections(pool)
 		return anotherIsDialing
 	}

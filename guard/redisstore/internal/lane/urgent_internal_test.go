@@ -54,16 +54,21 @@ func TestAnUrgentRenewalGetsAConnectionWhileTheCheckHangs(t *testing.T) {
 	})
 }
 
-func TestUrgentRenewalsDialOneAtATime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l, n := networkLane(t, 2*ms, 1, withTLS(redis.Options{}))
-		n.change(paused("", time.Second))
-		keepAsking(t, l, 150*ms)
-		for range 10 {
-			ask(t.Context(), l, dueRenewal(time.Second))
-		}
-		assert.Equal(t, state{flying: 2, queued: 9}, look(l))
-	})
+func TestManyUrgentRenewalsShareAFewDials(t *testing.T) {
+	for ttl, dials := range map[time.Duration]int{1500 * ms: 5, 30 * time.Second: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			l, n := networkLane(t, 2*ms, 1, withTLS(redis.Options{}))
+			n.change(paused("", 1500*ms))
+			keepAsking(t, l, 150*ms)
+			for range 100 {
+				q := dueRenewal(ttl)
+				q.Within(time.Now().Add(time.Second-ttl), time.Now().Add(time.Second))
+				ask(t.Context(), l, q)
+				time.Sleep(10 * ms)
+			}
+			assert.Equal(t, 1+dials, look(l).flying, ttl)
+		})
+	}
 }
 
 func TestARenewalThatHasEndedIsNoLongerUrgent(t *testing.T) {
