@@ -42,6 +42,22 @@ func (u *queue) take(batch []*Request, size int) []*Request {
 	return batch
 }
 
+// takeOne moves the next request to batch, if there is one.
+func (u *queue) takeOne(batch []*Request) []*Request {
+	if u.others.n == 0 {
+		u.passed = 0
+	}
+	switch {
+	case u.renewals.n > 0 && u.passed < maxPassed:
+		u.passed++
+		return append(batch, u.renewals.pop())
+	case u.others.n > 0:
+		u.passed = 0
+		return append(batch, u.others.pop())
+	}
+	return batch
+}
+
 // expire fails the requests that were queued at or before the given time.
 func (u *queue) expire(before time.Time) {
 	for _, f := range []*fifo{&u.renewals, &u.others} {

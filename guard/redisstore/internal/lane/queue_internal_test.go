@@ -52,3 +52,16 @@ func BenchmarkQueue(b *testing.B) {
 		})
 	}
 }
+
+func TestSingleRenewalsGoFirstButLetOtherRequestsThrough(t *testing.T) {
+	var u queue
+	for _, isRenewal := range []bool{false, true, true, true, true, true} {
+		u.push(&Request{Patient: isRenewal})
+	}
+	var wasRenewal []bool
+	for range u.len() {
+		wasRenewal = append(wasRenewal, u.takeOne(nil)[0].Patient)
+	}
+	assert.Equal(t, []bool{true, true, false, true, true, true}, wasRenewal)
+	assert.Empty(t, u.takeOne(nil))
+}

@@ -21,6 +21,8 @@ const (
 	settleTime    = 500 * time.Millisecond // If all pools grew right after the last late answer, the server would be slow again.
 	maxStallPause = 10 * time.Second       // Even a fleet of thousands then dials less often than the server can accept.
 	maxStall      = time.Minute            // A server that answers late for longer may have moved far away.
+
+	connectTrips = 4 // A request on a new connection waits for this many answers, with the handshake and the login.
 )
 
 // stall is what a lane knows of a server that may have stalled. The lane's mutex protects it.
@@ -131,8 +133,20 @@ func (l *lane) awaitsConnectionLocked() bool {
 		return anotherIsDialing
 	}
 	isPipeline := l.queue.len() > 1 || l.replicas > 0
-	if isPipeline && pool.PipelineStats != nil {
+	if isPipeline && pool.PipelineStats != nil && !l.sendsSinglyLocked() {
 		pool = (*redis.PoolStats)(pool.PipelineStats)
 	}
 	return pool.IdleConns == 0 || l.flying >= int(pool.TotalConns) // A batch may not have taken its connection yet.
+}
+
+// sendsSinglyLocked reports whether a few requests should go one by one. From go-redis 9.23 on, pipelines have a pool
+// of their own, so a batch would dial a stalled server although an ordinary connection is idle.
+func (l *lane) sendsSinglyLocked() bool {
+	if !l.stall.suspected() || l.replicas > 0 {
+		return false
+	}
+	pool := l.stall.node.PoolStats()
+	pipelineWouldDial := pool.PipelineStats != nil && pool.PipelineStats.IdleConns == 0
+	isNoSlower := pool.IdleConns > 0 && l.queue.len() <= connectTrips
+	return pipelineWouldDial && isNoSlower
 }

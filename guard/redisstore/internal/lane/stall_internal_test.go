@@ -247,11 +247,32 @@ func TestAPipelineDoesNotCountOnTheIdleConnectionsOfTheOtherPool(t *testing.T) {
 	})
 }
 
+func TestAFewRequestsUseTheIdleConnectionRatherThanDialForAPipeline(t *testing.T) {
+	for requests, dials := range map[int]int{connectTrips: 0, connectTrips + 1: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			l, n := networkLane(t, 2*ms, 1, withTLS(redis.Options{PipelineReadBufferSize: 32 << 10}))
+			n.change(paused("", 500*ms))
+			keepAsking(t, l, 150*ms)
+			before := n.dials()
+			_, all := askAll(t, l, requests-2)
+			for range 2 {
+				all = append(all, ask(t.Context(), l, dueRenewal(time.Minute)))
+			}
+			for _, done := range all {
+				assert.NoError(t, (<-done).err)
+			}
+			assert.Equal(t, dials, n.dials()-before, requests)
+		})
+	}
+}
+
 // The first answer is late, since no round trip is known yet.
 func TestADistantServerDoesNotCountAsStalled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := networkLane(t, 300*ms, 1, withTLS(redis.Options{}))
-		keepAsking(t, l, 3*time.Second)
+		for range 10 { // These need no new connection, whose first answer would be late too.
+			insist(t, l)
+		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		assert.False(t, l.stall.suspected())
