@@ -58,7 +58,15 @@ func (d *drain) allows(sent time.Time, otherConnections int) bool {
 // markMisrouted sets [Request.Misrouted] in a batch that has been answered.
 func (f *flight) markMisrouted() {
 	l := f.lane
-	if !slices.ContainsFunc(f.batch, l.metFormerPrimary) || !l.drain.allows(f.sent, l.connections()) {
+	if !slices.ContainsFunc(f.batch, l.metFormerPrimary) {
+		return
+	}
+	// Other batches may have been rejected at the same time. They need repeats too, but the pool no longer has their connections.
+	connections := l.connections()
+	l.mu.Lock()
+	otherBatches := max(l.flying-1, 0)
+	l.mu.Unlock()
+	if !l.drain.allows(f.sent, connections+otherBatches) {
 		return
 	}
 	for _, q := range f.batch {
