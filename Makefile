@@ -44,10 +44,10 @@ bench: ## us, other lock libraries and the bare client side by side on two Redis
 
 clientgo: ## of make release: kubestore beside client-go's election: exclusion, requests and hand-over time
 	@bash .ci/setup kube-apiserver etcd
-	cd internal/lab/clientgo && go test -count=1 -vet=off -v -gcflags='k8s.io/...=-N -l -dwarf=false' . $(ARGS)
+	cd internal/lab/clientgo && HOLDFAST_TEST_LONG=1 go test -count=1 -vet=off -v -gcflags='k8s.io/...=-N -l -dwarf=false' . $(ARGS)
 
 year: ## simulate a year of jobs for every schedule and zone; make release plays five
-	go test -C internal/lab -count=1 -v ./model/jobyear -run Year -all
+	HOLDFAST_TEST_LONG=1 go test -C internal/lab -count=1 -v ./model/jobyear -run Year -all
 
 faults: ## the long share of the fault suite
 	cd internal/lab/faults && go run . $(ARGS)

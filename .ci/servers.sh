@@ -10,7 +10,7 @@
 #	HOLDFAST_REDIS_SERVER=$PWD/.servers/valkey-server go test ./cmd/...
 #
 # They need Debian 12 or newer. Elsewhere only the current Redis is tested, and the script fails if
-# CI is set.
+# HOLDFAST_TEST_STRICT is set.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . .ci/lib.sh
@@ -76,10 +76,10 @@ if [ -x "$dir/valkey-server" ]; then
 	servers+=("$dir/redis-server" "$dir/valkey-server")
 else
 	echo "servers: NOT TESTED WITH DEBIAN'S REDIS AND VALKEY: apt has no Debian archive under this system's codename" >&2
-	[ -z "${CI:-}" ] || failed=" Debian's"
+	[ -z "${HOLDFAST_TEST_STRICT:-}" ] || failed=" Debian's"
 fi
 
-export CI=true # Tests that cannot find their server must fail, not skip.
+export HOLDFAST_TEST_STRICT=1 # Tests that cannot find their server must fail, not skip.
 for server in "${servers[@]}"; do
 	export HOLDFAST_REDIS_SERVER=$server
 	"$server" --version && test_some ./guard/redisstore -timeout 15m "$@" || failed="$failed $server"

@@ -16,11 +16,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 func promtool(t *testing.T, args ...string) {
 	t.Helper()
-	if _, err := exec.LookPath("promtool"); err != nil && os.Getenv("CI") == "" {
+	if _, err := exec.LookPath("promtool"); err != nil && !proc.Strict() {
 		t.Skip("promtool is missing; run .ci/setup promtool")
 	}
 	out, err := exec.CommandContext(t.Context(), "promtool", args...).CombinedOutput()

@@ -78,7 +78,7 @@ type flyingRequest struct {
 }
 
 // TestScriptsInARandomGame has found what no list of cases had. Run it for longer
-// after each change of a script: go test -run Game -game.steps 1000000.
+// after each change of a script: HOLDFAST_TEST_LONG=1 go test -run Game -game.steps 1000000.
 //
 // It is not parallel, because each of its many round trips would wait for the busy goroutines of
 // other tests.

@@ -17,6 +17,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // stacks are orders of a router's middlewares. In each, "track" marks the position of Track. "logger" is echo's
@@ -142,7 +144,7 @@ func TestARequestThatMeetsNoFaultGetsTheSameAnswerAsWithoutHoldfast(t *testing.T
 	onBoth(t, func(t *testing.T, v version) {
 		for protocol, http2 := range protocols {
 			for i, stack := range stacks {
-				if testing.Short() && http2 && i > 0 { // The first is that of the manual.
+				if !tier.Long() && http2 && i > 0 { // The first is that of the manual.
 					break
 				}
 				t.Run(protocol+"/"+stack, func(t *testing.T) { compareStack(t, v, stack, http2) })

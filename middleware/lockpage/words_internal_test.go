@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 func TestDurationsReadAsPeopleSayThem(t *testing.T) {
@@ -54,7 +56,7 @@ func TestNumbersAndShares(t *testing.T) {
 // argument and do nothing else.
 func TestCopiedCommandsNameTheirLockAndNothingElse(t *testing.T) {
 	shells := []string{"sh", "bash", "dash", "zsh", "fish"}
-	if os.Getenv("CI") == "" { // there all are installed
+	if !proc.Strict() { // Our own CI has all of them.
 		shells = slices.DeleteFunc(shells, func(shell string) bool { _, err := exec.LookPath(shell); return err != nil })
 	}
 	for _, name := range []string{

@@ -20,12 +20,13 @@ import (
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 	"github.com/holdfast-go/holdfast/internal/command/clitest"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 func TestMain(m *testing.M) {
 	clitest.Main(func() int {
 		redistest.Paused(time.Now())
-		return m.Run()
+		return tier.RunTiming(m)
 	})
 }
 

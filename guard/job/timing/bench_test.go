@@ -24,11 +24,14 @@ import (
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 var idle = flag.Duration("idle", time.Minute, "how long requests of idle jobs are counted; 5m includes their periodic read")
 
 const replicas = 3
+
+func TestMain(m *testing.M) { tier.RunTiming(m) }
 
 // BenchmarkJobs fails if it misses a target. Its replicas have their own clients, but share a process.
 func BenchmarkJobs(b *testing.B) {

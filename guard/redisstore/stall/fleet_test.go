@@ -1,7 +1,7 @@
 // Package stall_test runs processes in virtual time against a Redis with TLS that stalls. It is a package
 // of its own, because no other test may use go-redis meanwhile. This prints the figures of all fleets:
 //
-//	go test -count=1 -v ./guard/redisstore/stall -run Fleet
+//	HOLDFAST_TEST_LONG=1 go test -count=1 -v ./guard/redisstore/stall -run Fleet
 package stall_test
 
 import (

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // TestMain runs parallel tests, which do nothing but wait, all at once.
@@ -25,7 +26,7 @@ func TestMain(m *testing.M) {
 		_ = flag.Set("test.parallel", "16") // it is a number
 	}
 	redistest.Paused(time.Now())
-	os.Exit(m.Run())
+	os.Exit(tier.RunTiming(m))
 }
 
 var turn sync.Mutex

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/guard/redlock"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 const (
@@ -35,7 +36,7 @@ func TestMain(m *testing.M) {
 	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {
 		_ = flag.Set("test.parallel", "4") // it is a number
 	}
-	os.Exit(m.Run())
+	os.Exit(tier.RunTiming(m))
 }
 
 // nodes are servers that know nothing of each other.

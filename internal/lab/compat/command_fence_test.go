@@ -18,7 +18,7 @@ import (
 // checkLine is one object of "holdfast check --json".
 type checkLine struct{ Status, Topic, Text, Advice, Error string }
 
-// plainOperator has the command without etcd, which is also built with -short.
+// plainOperator has the command without etcd, which is also built for a commit.
 func plainOperator(t *testing.T) operator {
 	return operator{t, []string{"PATH=" + filepath.Dir(current.commandBinary(t)) + ":" + os.Getenv("PATH")}}
 }

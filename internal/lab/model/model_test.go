@@ -12,13 +12,14 @@ import (
 
 	"github.com/holdfast-go/holdfast/internal/lab/model"
 	"github.com/holdfast-go/holdfast/internal/lab/model/explore"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
-// quickStates is how far the race detector and -short look at each case.
+// quickStates is how far the race detector and the checks of a commit look at each case.
 const quickStates = 30_000
 
 func TestEveryModelHasTheVerdictThatTheTableSays(t *testing.T) {
-	quick := testing.Short() || raceDetector
+	quick := !tier.Long() || raceDetector
 	table, err := model.ReadTable("../../../docs/results/models.md")
 	require.NoError(t, err)
 	for _, c := range model.Cases() {

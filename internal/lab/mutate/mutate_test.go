@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/internal/lab/mutate"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // The mutants run only before a release, so this test keeps them up to date on each push.
@@ -78,11 +79,16 @@ func sum(a, b int) int { return a + b }
 `
 	standInTest = `package standin
 
-import "testing"
+import ("os"; "testing")
 
 func TestSum(t *testing.T) {
 	if sum(1, 2) != 3 || script != "one two" {
 		t.Fail()
+	}
+}
+func TestLong(t *testing.T) {
+	if os.Getenv("HOLDFAST_TEST_LONG") == "1" {
+		TestSum(t)
 	}
 }
 func TestFails(t *testing.T) { t.Fail() }
@@ -92,6 +98,7 @@ func TestSome(t *testing.T)  { t.Run("a", func(*testing.T) {}) }
 )
 
 func TestOnlyATestThatBeginsToFailNoticesAMutant(t *testing.T) {
+	t.Setenv(tier.EnvLong, "")
 	root := t.TempDir()
 	require.NoError(t, os.CopyFS(root, fstest.MapFS{
 		"go.mod": {Data: []byte("module standin\ngo 1.26\n")}, "script.txt": {Data: []byte("one two")},
@@ -101,6 +108,7 @@ func TestOnlyATestThatBeginsToFailNoticesAMutant(t *testing.T) {
 	runner := mutate.Runner{Root: root}
 	for _, tc := range []struct{ name, run, edits, want string }{
 		{"code", "TestSum", broken, ""},
+		{"a test of the long tier", "TestLong", broken, ""},
 		{"an embedded file", "TestSum", "script.txt\n- one", ""},
 		{"edits that cancel out", "TestSum", broken + "\nfile: a.go\n- a - b\n+ b + a", "NOT NOTICED"},
 		{"a syntax error", "TestSum", "a.go\n- a + b\n+ a +", "DOES NOT COMPILE"},

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // Runner runs the tests that mutants name. It is not safe for concurrent use.
@@ -68,13 +70,13 @@ func (r *Runner) compile(ctx context.Context, m Mutant, overlay string) (out []b
 	return out, err
 }
 
-// test passes goFlags in the environment, so that they also apply to programs that the test builds.
-// The compiler and the linker yield to tests that are running.
+// test runs the long tier. It passes goFlags in the environment, so that they also apply to programs
+// that the test builds. The compiler and the linker yield to tests that are running.
 func (r *Runner) test(ctx context.Context, m Mutant, goFlags string) (out string, ok bool) {
 	args := []string{"test", ".", "-count=1", "-vet=off", "-toolexec=nice", "-failfast", "-v", "-timeout=" + r.Limit.String()}
 	cmd := exec.CommandContext(ctx, "go", append(args, m.Test[1:]...)...)
 	cmd.Dir = filepath.Join(r.Root, m.Test[0])
-	cmd.Env = append(cmd.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" "+goFlags)
+	cmd.Env = append(cmd.Environ(), tier.EnvLong+"=1", "GOFLAGS="+os.Getenv("GOFLAGS")+" "+goFlags)
 	text, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Sprintf("%s%v", text, err), false

@@ -60,13 +60,20 @@ func (p Program) Require(t testing.TB) string {
 	return path
 }
 
+// EnvStrict names the variable that turns a missing server, tool or privilege from a skip into a
+// failure. Our own CI sets it. The usual variable CI is also set on machines that lack the tools.
+const EnvStrict = "HOLDFAST_TEST_STRICT"
+
+// Strict reports whether [EnvStrict] is set.
+func Strict() bool { return os.Getenv(EnvStrict) != "" }
+
 var warnOnce sync.Once
 
 // Check ends the test if err is not nil. [ErrMissing] only skips it, with one line on stderr for
-// each test binary, unless the environment variable CI is set.
+// each test binary, unless [EnvStrict] is set.
 func Check(t testing.TB, err error) {
 	t.Helper()
-	if errors.Is(err, ErrMissing) && os.Getenv("CI") == "" {
+	if errors.Is(err, ErrMissing) && !Strict() {
 		warnOnce.Do(func() {
 			fmt.Fprintf(os.Stderr, "\n*** SKIPPING EVERY TEST THAT NEEDS A SERVER THAT IS MISSING: %v\n\n", err)
 		})

@@ -16,7 +16,7 @@ const EnvServer = "HOLDFAST_REDIS_SERVER"
 const howToInstall = "install it (apt-get install redis-server, brew install redis) or name one in " + EnvServer
 
 func program() proc.Program {
-	return proc.Find(cmp.Or(os.Getenv(EnvServer), "redis-server"), howToInstall)
+	return proc.Find(cmp.Or(os.Getenv(EnvServer), "redis-server"), howToInstall, "/usr/sbin") // .ci/setup looks there too.
 }
 
 // Kind selects a server binary. The zero Kind is [Binary].

@@ -17,12 +17,13 @@ import (
 	"github.com/holdfast-go/holdfast/internal/lab/faults/world"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 func TestMain(m *testing.M) {
 	client.Child()
 	lottery.Child()
-	os.Exit(m.Run())
+	os.Exit(tier.RunTiming(m))
 }
 
 // TestWhatIsClaimedHoldsUnderFaults prints the seed, and what it saw.
@@ -39,7 +40,7 @@ func TestWhatIsClaimedHoldsUnderFaults(t *testing.T) {
 		require.NoError(t, err)
 	}
 	total := share.Do()
-	t.Log("\n" + total.Page("go test ./timing"))
+	t.Log("\n" + total.Page("HOLDFAST_TEST_LONG=1 go test ./timing"))
 	for _, what := range total.Failures() {
 		t.Error(what)
 	}

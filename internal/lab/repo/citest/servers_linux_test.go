@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 const (
@@ -19,9 +21,9 @@ const (
 )
 
 // goOnServer stands in for the go command. It logs the server under test, and fails on $FAILS. Without
-// CI it passes silently, like tests that skip.
+// both variables it passes silently, like tests that skip.
 const goOnServer = `#!/bin/sh
-[ "$1" = test ] && [ -n "$CI" ] || exit 0
+[ "$1" = test ] && [ -n "$HOLDFAST_TEST_STRICT" ] && [ -n "$HOLDFAST_TEST_LONG" ] || exit 0
 server=${HOLDFAST_REDIS_SERVER#"$PWD"/}
 echo "$server" >>tested
 [ "$server" != "$FAILS" ]
@@ -50,7 +52,7 @@ func runServers(t *testing.T, servers []string, env ...string) serversRun {
 	require.NoError(t, os.CopyFS(dir, files))
 
 	cmd := exec.CommandContext(t.Context(), "bash", dir+"/.ci/servers.sh")
-	cmd.Env = append(cmd.Environ(), "PATH="+dir+"/bin:"+os.Getenv("PATH"), "XDG_CACHE_HOME="+dir+"/cache", "CI=", "FAILS=")
+	cmd.Env = append(cmd.Environ(), "PATH="+dir+"/bin:"+os.Getenv("PATH"), "XDG_CACHE_HOME="+dir+"/cache", "FAILS=")
 	cmd.Env = append(cmd.Env, env...)
 	output, runErr := cmd.CombinedOutput()
 	tested, err := os.ReadFile(filepath.Join(dir, "tested"))
@@ -83,7 +85,7 @@ func TestServersGoesOnAfterAServerThatDoesNotStart(t *testing.T) {
 }
 
 func TestServersWithoutDebianTestsTheCurrentRedisAndFailsOnlyInCI(t *testing.T) {
-	for ci, passes := range map[string]bool{"CI=": true, "CI=true": false} {
+	for ci, passes := range map[string]bool{"CI=true": true, proc.EnvStrict + "=1": false} {
 		run := runServers(t, []string{currentRedis}, ci)
 		assert.Equal(t, passes, run.passed, run.output)
 		assert.Contains(t, run.output, "NOT TESTED")

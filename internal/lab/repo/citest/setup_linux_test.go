@@ -42,3 +42,14 @@ func TestSetupReplacesOnlyAnotherVersionThatItHasInstalled(t *testing.T) {
 		})
 	}
 }
+
+// Otherwise make test would pass, with every test on Redis skipped.
+func TestSetupRefusesANamedRedisThatTheTestsWouldNotFind(t *testing.T) {
+	for server, isFound := range map[string]bool{"/bin/sh": true, "sh": true, "/nowhere/redis-server": false, ".ci/run": false} {
+		cmd := exec.CommandContext(t.Context(), "bash", ".ci/setup", "redis-server")
+		cmd.Dir = realRepository(t)
+		cmd.Env = append(cmd.Environ(), "HOLDFAST_REDIS_SERVER="+server)
+		out, err := cmd.CombinedOutput()
+		assert.Equal(t, isFound, err == nil, "%s: %s", server, out)
+	}
+}

@@ -11,9 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// failingMake stands in for make. Its target check fails as go test does.
+// failingMake stands in for make. Its target check fails as go test does, but only if a missing
+// server would fail a test.
 const failingMake = `#!/bin/sh
-[ "$1" = check ] || exit 0
+[ "$1" = check ] && [ -n "$HOLDFAST_TEST_STRICT" ] || exit 0
 cat <<END
 --- FAIL: TestSum (0.00s)
     sum_test.go:7: got 3, want 4
@@ -41,4 +42,33 @@ func TestTheEndOfTheOutputSaysWhyATestFailed(t *testing.T) {
 	_, summary, _ := strings.Cut(string(out), "=== failures\n")
 	summary, _, _ = strings.Cut(summary, "make test and make check: 1 passed, 1 failed")
 	assert.Equal(t, "--- FAIL: TestSum (0.00s)\n    sum_test.go:7: got 3, want 4\nFAIL\texample/sum\t0.1s\n", summary)
+}
+
+func TestMakeTestEndsWithTheNamesOfTheFailedTests(t *testing.T) {
+	files := fstest.MapFS{
+		"go.mod": {Data: []byte("module standin\n")},
+		// The later timeout replaces that of the script.
+		"bin/go": {Data: []byte("#!/bin/sh\nPATH=${PATH#*:}\n[ $1 != test ] || set -- \"$@\" -timeout 5s\nexec go \"$@\"\n"), Mode: 0o700},
+	}
+	for name, body := range map[string]string{
+		"Fails": `t.Error("got 3")`, "Hangs": "select {}", "Panics": `panic("boom")`, "Passes": "", "Typo": "undefined()",
+	} {
+		source := "package p\nimport \"testing\"\nfunc Test" + name + "(t *testing.T) { " + body + " }\n"
+		files[strings.ToLower(name)+"/p_test.go"] = &fstest.MapFile{Data: []byte(source)}
+	}
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, files))
+	require.NoError(t, os.CopyFS(dir+"/.ci", os.DirFS("../../../../.ci")))
+	require.NoError(t, os.Truncate(dir+"/.ci/setup", 0))
+	cmd := exec.CommandContext(t.Context(), "bash", dir+"/.ci/test.sh")
+	cmd.Env = append(cmd.Environ(), "GOWORK=off", "PATH="+dir+"/bin:"+os.Getenv("PATH"))
+	out, err := cmd.CombinedOutput()
+	require.Error(t, err)
+
+	_, summary, _ := strings.Cut(string(out), "=== failed tests\n")
+	for _, want := range []string{"TestFails", "TestHangs", "TestPanics", "standin/typo [build failed]", "1 passed, 4 failed"} {
+		assert.Contains(t, summary, want, "%s", out)
+	}
+	assert.NotContains(t, strings.ToLower(summary), "passes")
+	assert.NotContains(t, summary, "goroutine")
 }

@@ -24,7 +24,10 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
 	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
+
+func TestMain(m *testing.M) { tier.RunTiming(m) }
 
 // bank adds 1 to a balance at a time, under a lock that nobody renews.
 type bank struct {

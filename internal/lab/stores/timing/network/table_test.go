@@ -6,7 +6,7 @@
 // [processes] meet the trouble just before their leases are due for renewal, which is the worst moment.
 // A row takes a minute or two. This runs one, and prints its figures:
 //
-//	go test -C internal/lab -count=1 -v ./stores/timing/network -run '/^MariaDB$'
+//	HOLDFAST_TEST_LONG=1 go test -C internal/lab -count=1 -v ./stores/timing/network -run '/^MariaDB$'
 //
 // For all rows, replace -run with -timeout 15m.
 package network_test
@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	_ = mysql.SetLogger(&mysql.NopLogger{})
 	logging.Disable()
-	m.Run()
+	tier.RunTiming(m)
 }
 
 func TestLocksAndCallsOutlastNetworkTrouble(t *testing.T) {
