@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // What each end of a call writes at Info and above.
@@ -73,7 +74,7 @@ func TestAnOutageThatEndsWellIsALineForAllLeases(t *testing.T) {
 		var out bytes.Buffer
 		store := newFaults()
 		g := newGuard(t, store, guard.Observe(guard.Log(slog.New(slog.NewTextHandler(&out, nil)))))
-		for i := range 1000 {
+		for i := range tier.Size(1000) {
 			_, err := guard.Acquire(t.Context(), g.Name("a", string(rune(0x4e00+i))))
 			require.NoError(t, err)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // uses run fn in the ways that more than one process may want to. Each returns once fn has
@@ -34,6 +35,15 @@ var uses = []struct {
 		defer stop()
 		return guard.Lead(ctx, g.Name("x"), func(ctx context.Context) error { defer stop(); return fn(ctx) })
 	}},
+}
+
+// pauseBefore returns the pause between two tries. A commit's checks try less often while due is far off.
+func pauseBefore(due time.Time) time.Duration {
+	const pause = 100 * time.Millisecond
+	if time.Until(due) > 20*time.Second {
+		return tier.Pick(5*time.Second, pause)
+	}
+	return pause
 }
 
 // What becomes of a run decides when another process may run.
@@ -74,7 +84,7 @@ func TestWhenTheNextProcessRuns(t *testing.T) {
 					}()
 					synctest.Wait()
 					var ran time.Duration = -1
-					for ; ran < 0; time.Sleep(100 * time.Millisecond) {
+					for ; ran < 0; time.Sleep(pauseBefore(start.Add(row.next[i]))) {
 						assert.NoError(t, u.use(t.Context(), second, func(context.Context) error { ran = time.Since(start); return nil }))
 					}
 					assert.InDelta(t, row.next[i], ran, float64(200*time.Millisecond), "%v instead of %v", ran, row.next[i])

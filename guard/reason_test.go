@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -55,14 +56,14 @@ func TestNoLongWaitOnAHealthyStoreEndsInAnOutage(t *testing.T) {
 	} {
 		t.Run(kind, func(t *testing.T) {
 			held := 0
-			for seed := range uint64(30) {
+			for seed := range tier.Pick[uint64](10, 30) {
 				t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 					d := dice{rand.New(rand.NewPCG(seed, seeded.Seed()))}
 					bubble(t, func(t *testing.T) { held += playOverload(t, d, choose(d)) })
 				})
 			}
 			t.Logf("%d waits ran out", held)
-			assert.Greater(t, held, 500, "too few waits ran out to show anything")
+			assert.Greater(t, held, tier.Pick(167, 500), "too few waits ran out to show anything")
 		})
 	}
 }

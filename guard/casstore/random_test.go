@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/casstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // rough sends each call to one of two members whose clocks differ. It loses some answers, and sends some writes twice.
@@ -106,7 +107,7 @@ func (o *oracle) hold(t *testing.T, store *casstore.Store, l guard.Lease) {
 }
 
 func TestRandomProcessesOnARoughServerKeepEveryGuarantee(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range tier.Size(uint64(30)) {
 		bubble(t, func(t *testing.T, s *server) {
 			t.Log("seed", seed)
 			o := &oracle{random: rand.New(rand.NewPCG(seed, 0))}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 	"github.com/holdfast-go/holdfast/middleware/grpcguard"
 )
 
@@ -28,7 +29,7 @@ func TestTenThousandKeysMakeFewLabels(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
-			for range 1250 {
+			for range tier.Size(1250) {
 				key := strconv.FormatUint(random.Uint64(), 36) + string(rune(random.IntN(0x10ffff)))
 				switch random.IntN(10) {
 				case 0:
@@ -50,7 +51,7 @@ func TestTenThousandKeysMakeFewLabels(t *testing.T) {
 		seen[labels{o.Class, o.Result, o.ErrorType}] = true
 	}
 	assert.LessOrEqual(t, len(seen), 3, "%v", seen)
-	assert.EqualValues(t, 10_000, w.arrived.Load())
+	assert.EqualValues(t, tier.Size(10_000), w.arrived.Load())
 }
 
 func TestInterceptorAroundMayAnswerOtherwise(t *testing.T) {

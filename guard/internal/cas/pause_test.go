@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // outnumbered is the backend of a process that can be made to lose a slow write while the inbox is full.
@@ -60,10 +61,10 @@ type pausing struct {
 	store, rival *cas.Store
 }
 
-// whilePausing runs test ten times, since a pause has a random length and may be over at once.
+// whilePausing runs test repeatedly, since a pause has a random length and may be over at once.
 func whilePausing(t *testing.T, test func(pausing)) {
 	t.Helper()
-	for range 10 {
+	for range tier.Size(10) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newServer()
 			p := pausing{T: t, server: s, backend: &outnumbered{posting: posting{link{server: s}}}, rival: s.client(t, 0)}

@@ -145,7 +145,7 @@ func TestWithChildOnlyASignalAfterTheCommandsEndReachesWhatIsLeft(t *testing.T) 
 // The command ignores TERM and so outlives its descendants, which only a signal from holdfast can end.
 func TestWithChildOnlyALostLeaseAndATimeoutSendTermToEveryDescendant(t *testing.T) {
 	t.Parallel()
-	const descendant = `setsid env --default-signal sh -c 'trap "echo told >&9; exit" TERM; echo up >&9; while :; do sleep 0.01; done'`
+	const descendant = `setsid env --default-signal sh -c 'trap "echo told >&9; exit" TERM; echo up >&9; while :; do sleep 0.2 & wait; done'`
 	const script = `trap '' TERM; (` + descendant + ` &); ` + descendant + `; exec sleep 1000`
 	for verb, flags := range eachVerb {
 		for cause, want := range map[string]int{"--ttl=4s": cli.Lost, "--timeout=3s": cli.TimedOut} {
