@@ -91,7 +91,8 @@ func (s *Server) must(args ...string) string {
 func (s *Server) await(text string, args ...string) {
 	s.t.Helper()
 	reply := ""
-	for end := time.Now().Add(joinLimit); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+	// Each request takes a connection, and a Cluster needs seconds, so the pauses grow.
+	for began := time.Now(); time.Since(began) < joinLimit; time.Sleep(5*time.Millisecond + time.Since(began)/20) {
 		if reply = s.must(args...); strings.Contains(reply, text) {
 			return
 		}
