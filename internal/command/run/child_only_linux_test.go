@@ -48,6 +48,7 @@ const counter = `perl -e 'open(F, ">&=9"); $SIG{TERM} = sub { $n++ }; syswrite(F
 	select(undef, undef, undef, 0.01) until $n; select(undef, undef, undef, 0.01) for 1..30; exit $n'`
 
 func TestWithChildOnlyAProgramGetsOneSignal(t *testing.T) {
+	requireTool(t, "perl")
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		script string

@@ -51,6 +51,7 @@ func TestNothingIsLeftWhenTheConnectionIsLost(t *testing.T) {
 
 // Without room for another thread Go would end holdfast, and the command be without its lock.
 func TestHoldfastOutlivesACommandThatUsesUpAllProcesses(t *testing.T) {
+	requireTool(t, "perl")
 	t.Parallel()
 	// The limit counts all processes of a user, so runs of this test that overlap need different ones.
 	user := fmt.Sprint("--reuid=", 40000+os.Getpid()%20000)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -21,10 +22,13 @@ var shimSource []byte
 var shim = sync.OnceValues(buildShim)
 
 // NodesWithClock is [Nodes] with wall clocks of their own, which start ahead of
-// ours by offset, and which [Server.SetClock] steps. A C compiler is needed; see
-// [proc.Check] for what happens without one.
+// ours by offset, and which [Server.SetClock] steps. It skips the test on other
+// systems than Linux. A C compiler is needed; see [proc.Check] for what happens without one.
 func NodesWithClock(t testing.TB, n int, offset time.Duration, args ...string) []*Server {
 	t.Helper()
+	if runtime.GOOS != "linux" {
+		t.Skip("a clock that can be stepped needs LD_PRELOAD and the system calls of Linux")
+	}
 	_, err := shim()
 	proc.Check(t, err)
 	return startAll(t, n, setup{clock: &offset, args: args})
