@@ -24,7 +24,7 @@ import (
 func TestTheReadmeShowsTheSpansThatAWaitProduces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		recorder := tracetest.NewSpanRecorder()
-		provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder))
+		provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder), sdktrace.WithSampler(sdktrace.AlwaysSample()))
 		store := memstore.New()
 		serve := func(replica, request string, takes time.Duration) {
 			locks, err := guard.New(store, guard.Label(replica), guard.Observe(otelx.New(otelx.TracerProvider(provider))))

@@ -76,7 +76,7 @@ if [ -x "$dir/valkey-server" ]; then
 	servers+=("$dir/redis-server" "$dir/valkey-server")
 else
 	echo "servers: NOT TESTED WITH DEBIAN'S REDIS AND VALKEY: apt has no Debian archive under this system's codename" >&2
-	[ -z "${HOLDFAST_TEST_STRICT:-}" ] || failed=" Debian's"
+	[ "${HOLDFAST_TEST_STRICT:-0}" = 0 ] || failed=" Debian's"
 fi
 
 export HOLDFAST_TEST_STRICT=1 # Tests that cannot find their server must fail, not skip.

@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/environ"
 )
 
 // partVar names a part that this test binary plays as a process of its own.
@@ -17,6 +19,7 @@ func TestMain(m *testing.M) {
 		play()
 		return
 	}
+	environ.Unset("OTEL_") // The SDK takes its default sampler and limits from these.
 	os.Exit(m.Run())
 }
 

@@ -24,7 +24,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
-var placeUses = flag.Int("places.uses", 5_000, "how often the places are taken while processes are killed")
+var placeUses = flag.Int("places.uses", 5_000, "how often the places are taken while processes are killed, in the long tier")
 
 const (
 	placesAt  = "HOLDFAST_TEST_PLACES" // address for the lock, address for the notes

@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	gameSteps = flag.Int("game.steps", 20_000, "steps of TestScriptsInARandomGame")
+	gameSteps = flag.Int("game.steps", 20_000, "steps of TestScriptsInARandomGame in the long tier")
 	gameSeed  = flag.Uint64("game.seed", seeded.Seed(), "its seed")
 )
 

@@ -84,6 +84,7 @@ func arguments(t *testing.T, shell, line string) []string {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "holdfast"), []byte("#!/bin/sh\nprintf '%s\\n' \"$@\"\n"), 0o700))
 	c := exec.Command(path, "-c", line)
 	c.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
+	c.Env = append(c.Env, "LC_ALL=") // bash warns of a locale that is not installed.
 	out, err := c.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return strings.Split(strings.TrimSuffix(string(out), "\n"), "\n")

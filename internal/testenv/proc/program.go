@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/environ"
 )
 
 // ErrMissing reports that a program is not installed.
@@ -65,7 +67,7 @@ func (p Program) Require(t testing.TB) string {
 const EnvStrict = "HOLDFAST_TEST_STRICT"
 
 // Strict reports whether [EnvStrict] is set.
-func Strict() bool { return os.Getenv(EnvStrict) != "" }
+func Strict() bool { return environ.Enabled(EnvStrict) }
 
 var warnOnce sync.Once
 

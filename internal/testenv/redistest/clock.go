@@ -65,6 +65,9 @@ func buildShim() (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if strings.ContainsAny(root, " :") { // The server would run with the machine's clock, and report nothing.
+		return "", fmt.Errorf("redistest: LD_PRELOAD cannot name a file in %q; set TMPDIR to a path without spaces and colons", root)
+	}
 	source, path := filepath.Join(root, "clock.c"), filepath.Join(root, "clock.so")
 	if err := os.WriteFile(source, shimSource, 0o600); err != nil {
 		return "", err
@@ -91,5 +94,5 @@ func clockFile(dir string) string { return filepath.Join(dir, "clock") }
 
 func clockEnv(dir string) []string {
 	path, _ := shim() // NodesWithClock has checked the error.
-	return append(os.Environ(), "LD_PRELOAD="+path, "CLOCK_OFFSET="+clockFile(dir))
+	return append(serverEnv(dir), "LD_PRELOAD="+path, "CLOCK_OFFSET="+clockFile(dir))
 }

@@ -26,6 +26,7 @@ const watchFile = "sentinel.conf"
 
 func (like setup) spec() proc.Spec {
 	spec := proc.Spec{Program: like.kind.program(), Args: like.commandLine, Bus: like.bus, Ready: "Ready to accept connections"}
+	spec.Env = serverEnv
 	if !slices.Contains(like.args, "--save") && !slices.Contains(like.args, "--appendonly") {
 		spec.Stale = []string{"dump.rdb"} // A replica leaves the snapshot it was sent, and would load it again.
 	}
@@ -41,6 +42,9 @@ func (like setup) spec() proc.Spec {
 	}
 	return spec
 }
+
+// serverEnv sets the locale, because a current Redis does not start with one that is not installed.
+func serverEnv(string) []string { return append(os.Environ(), "LC_ALL=C") }
 
 func (like setup) commandLine(dir string, port int) []string {
 	role := []string{"--save", "", "--appendonly", "no", "--repl-diskless-sync-delay", "0"}

@@ -27,7 +27,7 @@ const timingPackage = `package timing
 import (
 	"testing"
 
-	"standin/tier"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 func TestMain(m *testing.M) { tier.RunTiming(m) }
@@ -43,10 +43,10 @@ func BenchmarkAny(b *testing.B) {}
 func TestATimingPackageNeedsTheVariableForItsTestsButNotForItsBenchmarks(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, fstest.MapFS{
-		"go.mod":         {Data: []byte("module standin\ngo 1.26\n")},
+		"go.mod":         {Data: []byte("module github.com/holdfast-go/holdfast\ngo 1.26\n")},
 		"timing_test.go": {Data: []byte(timingPackage)},
 	}))
-	require.NoError(t, os.CopyFS(dir+"/tier", os.DirFS(realRepository(t)+"/internal/testenv/tier")))
+	require.NoError(t, os.CopyFS(dir+"/internal/testenv", os.DirFS(realRepository(t)+"/internal/testenv")))
 	goTest := func(env []string, args ...string) string {
 		cmd := exec.CommandContext(t.Context(), "go", append([]string{"test", "-C", dir, "-v", "."}, args...)...)
 		cmd.Env = append(append(cmd.Environ(), "GOWORK=off"), env...)
