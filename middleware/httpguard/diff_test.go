@@ -52,6 +52,10 @@ func TestAResponseIsAsWithoutTheLock(t *testing.T) {
 	t.Cleanup(behind.Close) // The subtests run after this function has returned.
 	to, err := url.Parse(behind.URL)
 	require.NoError(t, err)
+	proxy := httputil.NewSingleHostReverseProxy(to)
+	// Closing any httptest.Server closes the idle connections of http.DefaultTransport. A connection becomes idle just
+	// before it delivers a response without a body, so a parallel subtest could break the proxy's HEAD request.
+	proxy.Transport = behind.Client().Transport
 	for name, h := range map[string]http.Handler{
 		"small":           with("A", "b", 0, "x", "y"),
 		"nothing":         with("A", "b", 0),
@@ -68,7 +72,7 @@ func TestAResponseIsAsWithoutTheLock(t *testing.T) {
 		"one by one":      with("A", "b", 0, strings.Split(strings.Repeat("xyz", 30000), "")...),
 		"the last answer": with("Connection", "close", 0, "x"),
 		"a file":          http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, file) }),
-		"a proxy":         httputil.NewSingleHostReverseProxy(to),
+		"a proxy":         proxy,
 		"headers too late": http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusAccepted)
 			w.Header().Set("A", "b")
