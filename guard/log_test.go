@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -84,6 +85,7 @@ func TestAnOutageThatEndsWellIsALineForAllLeases(t *testing.T) {
 			time.Sleep(15 * time.Second)
 			store.mode.Store(passes)
 			time.Sleep(5 * time.Minute)
+			synctest.Wait() // Renewals write the log, and a sleep alone does not synchronize with them.
 			assert.Equal(t, want, strings.Count(out.String(), "lock not renewed, trying again"))
 			assert.Equal(t, want, strings.Count(out.String(), "\n"))
 		}
