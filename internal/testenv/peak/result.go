@@ -32,6 +32,17 @@ func (r Result) Useful() float64 {
 	return float64(useful) / float64(r.lasted)
 }
 
+// Busy returns how long calls have held the lock while the load lasted, whether their work finished or not.
+func (r Result) Busy() time.Duration {
+	var busy time.Duration
+	for _, o := range r.Outcomes {
+		if o.Ran && o.Began < r.lasted {
+			busy += min(o.Ended, r.lasted) - o.Began
+		}
+	}
+	return busy
+}
+
 // Finished counts the calls whose work has returned nil.
 func (r Result) Finished() int { return r.count(func(o Outcome) bool { return o.Finished }) }
 
