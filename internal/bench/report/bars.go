@@ -295,7 +295,7 @@ func overloaded(name string, times int, least float64) bar {
 // w14Bars are what holdfast must keep in an overload. peerBars has the higher goals for the same loads.
 func w14Bars() []bar {
 	const name = "W14 minimum: a lock at"
-	return []bar{overloaded(name, 2, 0.85), overloaded(name, 5, 0.85), overloaded(name, 10, 0.85)}
+	return []bar{overloaded(name, 2, 0.95), overloaded(name, 5, 0.95), overloaded(name, 10, 0.95)}
 }
 
 // ofThisRun returns those of the bars whose workload was run.
