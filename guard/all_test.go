@@ -3,6 +3,7 @@ package guard_test
 import (
 	"context"
 	"errors"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -184,5 +185,77 @@ func TestAllTellsThatMaxHoldEndedWhileItWaited(t *testing.T) {
 		assert.Equal(t, 10*time.Second, time.Since(start))
 		require.NoError(t, store.Release(t.Context(), held))
 		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
+func numberedNames(g *guard.Guard, n int) []guard.Name {
+	names := make([]guard.Name, n)
+	for i := range names {
+		names[i] = g.Name(strconv.Itoa(i))
+	}
+	return names
+}
+
+func TestAllReleasesWithinOneTimeLimit(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		f, began := newFaults(), time.Now()
+		g := newGuard(t, f)
+		defer g.Close(t.Context())
+		require.NoError(t, guard.All(t.Context(), numberedNames(g, 100), func(context.Context) error { f.mode.Store(frozen); return nil }))
+		assert.LessOrEqual(t, time.Since(began), 2*time.Second)
+	})
+}
+
+func TestAllTakesUpToTenThousandNames(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		names := numberedNames(newGuard(t, memstore.New()), 10_001)
+		assert.ErrorIs(t, guard.All(t.Context(), names, nothing), guard.ErrInvalid)
+		assert.NoError(t, guard.All(t.Context(), names[1:], func(ctx context.Context) error {
+			for _, n := range names[1:] {
+				require.True(t, guard.Holds(ctx, n))
+				require.NotZero(t, fence.For(ctx, n.String()))
+			}
+			assert.ErrorIs(t, guard.Do(ctx, names[1], nothing), guard.ErrNested)
+			return guard.Save(ctx, names[1], time.Hour, 1)
+		}))
+	})
+}
+
+// The time per name must not grow with their number.
+func BenchmarkAll(b *testing.B) {
+	for _, n := range []int{100, 1000, 10_000} {
+		b.Run(strconv.Itoa(n), func(b *testing.B) {
+			g, err := guard.New(memstore.New())
+			require.NoError(b, err)
+			names := numberedNames(g, n)
+			for b.Loop() {
+				require.NoError(b, guard.All(b.Context(), names, nothing))
+			}
+			b.ReportMetric(float64(b.Elapsed())/float64(b.N*n), "ns/name")
+		})
+	}
+}
+
+type ends chan string
+
+func (ends) Begin(ctx context.Context, _ guard.Call) context.Context { return ctx }
+func (ends) Event(context.Context, guard.Event)                      {}
+func (e ends) End(_ context.Context, o guard.Outcome)                { e <- o.Name }
+
+type slowInner struct{ guard.Store }
+
+func (s slowInner) Release(ctx context.Context, l guard.Lease) error {
+	if l.Name == "b" {
+		time.Sleep(time.Millisecond)
+	}
+	return s.Store.Release(ctx, l)
+}
+
+func TestAllEndsInnerCallsFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ended := make(ends, 2)
+		locks := newGuard(t, slowInner{memstore.New()}, guard.Observe(ended))
+		require.NoError(t, guard.All(t.Context(), []guard.Name{locks.Name("a"), locks.Name("b")}, nothing))
+		require.Equal(t, []string{"b", "a"}, []string{<-ended, <-ended})
 	})
 }

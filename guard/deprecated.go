@@ -4,9 +4,6 @@ import (
 	"context"
 	"slices"
 	"time"
-
-	"github.com/holdfast-go/holdfast/fence"
-	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
 // Locker is the former name of [Store].
@@ -98,23 +95,10 @@ func MinHold(d time.Duration) Option {
 
 // checkMinHold refuses shared holders, because only an exclusive lease can leave a cool-down.
 func (p *policy) checkMinHold() error {
-	if p.minHold > 0 && p.places > 0 {
+	if p.minHold > 0 && p.permits > 0 {
 		return invalid("MinHold cannot be combined with AtMost or Shared")
 	}
 	return nil
-}
-
-// applyMinHold turns what is left of the minimum into the cool-down of c's release.
-// Guard.mu is held.
-func (c *call) applyMinHold() {
-	if c.plan.settles != nil {
-		return
-	}
-	// The release rounds down to whole milliseconds, which must not shorten the minimum.
-	const roundUp = time.Millisecond - time.Nanosecond
-	if until := c.began.Add(c.waited + c.guard.policy.minHold); time.Now().Before(until) {
-		c.coolDown = &coolDown{from: renew.Now(), length: time.Until(until) + roundUp}
-	}
 }
 
 // RetryAfter returns what is left of the holder's lease, at least 1 ms. Package retry does not
@@ -122,9 +106,3 @@ func (c *call) applyMinHold() {
 //
 // Deprecated: Use the field RetryIn.
 func (e *HeldError) RetryAfter() time.Duration { return max(e.RetryIn, time.Millisecond) }
-
-func (e *HeldError) fillServerTime() {
-	if !e.Time.IsZero() {
-		e.ServerTime = fence.Token(e.Time.UnixMicro())
-	}
-}

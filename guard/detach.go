@@ -25,14 +25,6 @@ type detached struct {
 	origin *call // may be nil
 }
 
-type originKey struct{}
-
-// originOf returns the call from whose work ctx was detached, or nil.
-func originOf(ctx context.Context) *call {
-	c, _ := ctx.Value(originKey{}).(*call)
-	return c
-}
-
 func (d *detached) Value(key any) any {
 	switch {
 	case key == (originKey{}):

@@ -98,7 +98,7 @@ func Holds(ctx context.Context, n Name) bool {
 		return false
 	}
 	c, live := callOf(ctx, n.guard.core, n.name)
-	return live && (c.guard.policy.places == 0 || n.guard.policy.places > 0) && c.term.Valid()
+	return live && (c.guard.policy.permits == 0 || n.guard.policy.permits > 0) && c.term.Valid()
 }
 
 // Wrap returns a function that calls fn under the lock name(in), as [Value] does. It may be called

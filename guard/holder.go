@@ -6,6 +6,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
@@ -37,7 +38,7 @@ func Holder(ctx context.Context, n Name) (s State, held bool, err error) {
 	}
 	var holders []State
 	began := time.Now()
-	err = n.guard.insist(ctx, n.name, func(ctx context.Context) (err error) {
+	err = n.guard.retryRequest(ctx, n.name, func(ctx context.Context) (err error) {
 		holders, _, err = inspector.Inspect(ctx, n.name)
 		return err
 	})
@@ -67,7 +68,7 @@ func WatchHolder(ctx context.Context, n Name) iter.Seq2[State, error] {
 		var last *State
 		for {
 			s, _, err := Holder(untraced.Context(ctx), n)
-			if err != nil && (ctx.Err() != nil || !curable(err)) {
+			if err != nil && (ctx.Err() != nil || !isRetryable(err)) {
 				yield(State{}, err)
 				return
 			}
@@ -90,4 +91,17 @@ func WatchHolder(ctx context.Context, n Name) iter.Seq2[State, error] {
 
 func sameHolder(a, b State) bool {
 	return a.Token == b.Token && a.Holder == b.Holder && a.Foreign == b.Foreign
+}
+
+// Break ends the lease or cool-down of n that has the token, as [Inspector.Break] does. It tries an
+// unreachable store for 30 s, and returns [ErrUnsupported] if the store is no Inspector.
+func Break(ctx context.Context, n Name, token fence.Token) error {
+	if err := n.check(); err != nil {
+		return err
+	}
+	inspector, ok := As[Inspector](n.guard.store)
+	if !ok {
+		return errNoInspector
+	}
+	return n.guard.retryRequest(ctx, n.name, func(ctx context.Context) error { return inspector.Break(ctx, n.name, token) })
 }

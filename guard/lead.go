@@ -47,7 +47,7 @@ func Lead(ctx context.Context, n Name, fn func(context.Context) error) error {
 		switch {
 		case stood && !(failed && lost): // it has resigned; else the release found the lease gone
 			return err
-		case failed && permanent(own), !lost && !curable(err): // another term would end the same way
+		case failed && permanent(own), !lost && !isRetryable(err): // another term would end the same way
 			return err
 		case ctx.Err() != nil && !endedBeforeCtx: // If the term ended first, the next pass of the loop returns ctx's cause.
 			return err

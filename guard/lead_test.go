@@ -196,3 +196,27 @@ func TestLeadReturnsTheErrorOfATermOnlyIfItsContextEndedInThatTerm(t *testing.T)
 		})
 	}
 }
+
+func TestALeaderNoticesALostTermWhateverItsOptions(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store, terms := memstore.New(), 0
+		g := newGuard(t, store, guard.ReleaseWithin(0), guard.Keep(time.Second))
+		assert.NoError(t, guard.Lead(t.Context(), g.Name("x"), func(context.Context) error {
+			if terms++; terms > 1 {
+				return nil
+			}
+			unlock(t, store, "x")
+			return errWork
+		}))
+		assert.Equal(t, 2, terms)
+	})
+}
+
+func TestALeaderIgnoresWaitBy(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store, seen := newFaults(), &recorder{}
+		rival(t, store, "a", time.Minute)
+		require.NoError(t, guard.Lead(t.Context(), newGuard(t, store, guard.WaitBy(threeTries), guard.Observe(seen)).Name("a"), nothing))
+		assert.Len(t, seen.calls, 1, "it kept its position")
+	})
+}

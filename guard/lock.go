@@ -97,7 +97,7 @@ func (l *Lock) Release() error {
 	}
 	if l.released.CompareAndSwap(false, true) {
 		defer l.over.Done()
-		l.err = l.call.finishBlindly()
+		l.err = l.call.finishWithoutResult()
 		return l.err
 	}
 	l.over.Wait()

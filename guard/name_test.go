@@ -7,12 +7,15 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/borrowed"
 )
 
 func TestNamesReadWellAndNeverCollide(t *testing.T) {
@@ -91,4 +94,45 @@ func FuzzName(f *testing.F) {
 		}
 		assert.Equal(t, []string{a, b}, unescape(t, n.String()))
 	})
+}
+
+// The queue of a name outlives the call that has opened it.
+func TestANameSurvivesTheRequestThatItCameFrom(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := memstore.New()
+		g := newGuard(t, store)
+		var request borrowed.Buffer
+		first, err := guard.Acquire(t.Context(), g.Name(request.Lend("id-1")))
+		require.NoError(t, err)
+		time.AfterFunc(time.Millisecond, func() { assert.NoError(t, first.Release()) })
+
+		require.NoError(t, guard.Do(t.Context(), g.Name("id-1"), func(context.Context) error {
+			synctest.Wait()
+			request.Reuse()
+			assert.False(t, free(t, store, "id-1"))
+			return nil
+		}))
+		assert.True(t, free(t, store, "id-1"))
+		assert.NoError(t, guard.Do(t.Context(), g.Name("id-1").Wait(0), nothing))
+	})
+}
+
+func TestAClassALabelAndATraceOwnTheirBytes(t *testing.T) {
+	const trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+	var request borrowed.Buffer
+	var seen recorder
+	class := newGuard(t, memstore.New(), guard.Observe(&seen)).Class(request.Lend("order"))
+	label := guard.Label(request.Lend("user-7"))
+	ctx := guard.WithTrace(t.Context(), request.Lend(trace))
+	request.Reuse()
+
+	n := class.With(label).Name("42")
+	holder, err := guard.Value(ctx, n, func(ctx context.Context) (guard.State, error) {
+		holder, _, err := guard.Holder(ctx, n)
+		return holder, err
+	})
+	require.NoError(t, err)
+	assert.Equal(t, "order", seen.last(t).Class)
+	assert.Equal(t, "user-7", holder.Holder)
+	assert.Equal(t, trace, holder.Trace)
 }

@@ -102,7 +102,7 @@ const longestOutage = 100 * 366 * 24 * time.Hour
 
 func (o *once) do(ctx context.Context, fn func(context.Context) error) (bool, error) {
 	p := &plan{
-		outage: max(downFor, min(o.name.waits(), longestOutage)), repeat: 1500 * time.Millisecond, ownLease: true,
+		outage: max(outageLimit, min(o.name.waits(), longestOutage)), attemptTimeout: 1500 * time.Millisecond, ownLease: true,
 		settles: func(s State) bool { return s.Rests },
 	}
 	// The tag tells others that this lease is no run until the record says so.
@@ -136,7 +136,7 @@ func (o *once) do(ctx context.Context, fn func(context.Context) error) (bool, er
 		default:
 			return false, err
 		}
-		if time.Since(since) >= p.outage+min(downFor, o.name.guard.policy.ttl) {
+		if time.Since(since) >= p.outage+min(outageLimit, o.name.guard.policy.ttl) {
 			return false, err
 		}
 		pause(ctx, rest)

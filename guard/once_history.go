@@ -47,9 +47,9 @@ func (h history) endedEarly(run runs.Run) bool {
 // unsupported reports whether a store will not take a record, for want of a migration or a right.
 func unsupported(err error) bool { return permanent(err) && !errors.Is(err, ErrLost) }
 
-// twice repeats a refused request once. A missing right is refused again, unlike a request that has
+// retryOnce repeats a refused request once. A missing right is refused again, unlike a request that has
 // met a change of the password, although both errors are permanent.
-func twice(request func() error) error {
+func retryOnce(request func() error) error {
 	if err := request(); !unsupported(err) || errors.Is(err, ErrUnsupported) {
 		return err
 	}
@@ -59,7 +59,7 @@ func twice(request func() error) error {
 func loadHistory(ctx context.Context, n Name) (history, error) {
 	var saved Saved
 	asked := time.Now()
-	err := twice(func() (err error) {
+	err := retryOnce(func() (err error) {
 		saved, err = load(ctx, n)
 		return err
 	})

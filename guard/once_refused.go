@@ -66,7 +66,7 @@ func (o *once) judgeRecorded(held State, run runs.Run, h history) (skip, outdate
 	}
 	// The run is over. Its holder gets a moment to release the name itself.
 	o.watched.over = cmp.Or(o.watched.over, time.Now())
-	return false, held.Rests && run.CoolDown > o.coolDown || time.Since(o.watched.over) >= releaseIn
+	return false, held.Rests && run.CoolDown > o.coolDown || time.Since(o.watched.over) >= defaultReleaseLimit
 }
 
 // goesOn reports whether a new heartbeat proves that run has outlasted the beginning of the call. One that was sent

@@ -13,17 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
 )
-
-// replicas are guards of a fleet on one store.
-func replicas(t *testing.T, n int, store guard.Store) (gs []*guard.Guard) {
-	t.Helper()
-	for range n {
-		gs = append(gs, newGuard(t, store))
-	}
-	return gs
-}
 
 func TestAJobRunsOncePerPeriodInAFleet(t *testing.T) {
 	random := seeded.New()
@@ -201,4 +193,49 @@ func TestOncePerRefusesBadPeriods(t *testing.T) {
 	_, err = guard.OncePer(t.Context(), g.With(guard.AtMost(3)).Name("job"), time.Hour, nothing)
 	require.ErrorIs(t, err, guard.ErrInvalid, "several replicas would run it")
 	assert.Zero(t, store.acquires.Load())
+}
+
+type twoSecondGrants struct{ *memstore.Store }
+
+func (s twoSecondGrants) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
+	select {
+	case <-time.After(2 * time.Second):
+	case <-ctx.Done():
+	}
+	return s.Store.Acquire(ctx, r)
+}
+
+// A run that begins more than a tenth of its period late costs the next one.
+func TestOncePerSoonAllowsASlowStoreMoreTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		locks, err := guard.New(twoSecondGrants{memstore.New()})
+		require.NoError(t, err)
+		due := time.Now()
+		ran, err := guard.OncePer(t.Context(), locks.Name("report"), time.Minute, func(context.Context) error { return nil })
+		require.NoError(t, err)
+		require.True(t, ran)
+		require.Less(t, time.Since(due), 6*time.Second)
+	})
+}
+
+func TestOncePerReturnsABareHeldError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memstore.New()
+		lock, err := guard.Acquire(t.Context(), newGuard(t, store).Name("job"))
+		require.NoError(t, err)
+		defer lock.Release()
+		_, err = guard.OncePer(t.Context(), newGuard(t, store).Name("job"), time.Hour, nothing)
+		require.IsType(t, &guard.HeldError{}, err) //nolint:testifylint // Programs assert this type without errors.As.
+	})
+}
+
+type jobError struct{ text string }
+
+func (e *jobError) Error() string { return e.text }
+
+func TestOncePerSurvivesATypedNilError(t *testing.T) {
+	name := newGuard(t, memstore.New()).Name("job")
+	require.NotPanics(t, func() {
+		guard.OncePer(t.Context(), name, time.Hour, func(context.Context) error { return (*jobError)(nil) })
+	})
 }

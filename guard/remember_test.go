@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/ticket"
 	"github.com/holdfast-go/holdfast/guard/memstore"
 )
 
@@ -200,5 +201,47 @@ func TestObserversTellWhatIsKept(t *testing.T) {
 		}
 		assert.Equal(t, []string{"acquired", "acquired", "not_needed", "not_needed", "refused"}, results)
 		require.ErrorContains(t, guard.Do(t.Context(), g.Name("job").Wait(0), nothing), "was used and stays taken for 54m0s")
+	})
+}
+
+func TestAValueIsKnownRightAfterItWasMade(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		g := newGuard(t, distant(), guard.ReleaseWithin(0), guard.NoWait())
+		for want := range 2 {
+			v, err := guard.Remember(t.Context(), g.Name("x"), time.Minute, func(context.Context) (int, error) { return want, nil })
+			require.NoError(t, err)
+			assert.Zero(t, v)
+		}
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
+// The program may end as soon as it has the value.
+func TestAValueIsKeptBeforeItsCallerHasIt(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		g := newGuard(t, store, guard.ReleaseWithin(0))
+		_, err := guard.Remember(t.Context(), g.Name("x"), time.Minute, func(context.Context) (int, error) { return 1, nil })
+		require.NoError(t, err)
+		assert.Equal(t, int32(1), store.releases.Load())
+	})
+}
+
+// A result wakes the waiters one after the other, so on a slow link a short one would expire before it reached the last.
+func TestRememberAsksARedlockOftenEnoughToSeeAShortResult(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		requests := func(wake <-chan struct{}) int {
+			store := &redlockQueue{Store: memstore.New(), wake: wake}
+			g, err := guard.New(store, guard.Wait(950*time.Millisecond))
+			require.NoError(t, err)
+			_, err = guard.Remember(t.Context(), g.Name("x"), 400*time.Millisecond, func(context.Context) (int, error) { return 1, nil })
+			require.ErrorIs(t, err, guard.ErrHeld)
+			require.NoError(t, g.Close(t.Context()))
+			return int(store.asked.Load())
+		}
+		wake := ticket.NewWake()
+		assert.Equal(t, 10, requests(wake))
+		ticket.DropWake(wake)
+		assert.Equal(t, 1, requests(wake), "another store that notifies is not polled")
 	})
 }

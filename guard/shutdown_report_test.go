@@ -1,9 +1,10 @@
 package guard_test
 
 import (
-	"bytes"
 	"context"
-	"log/slog"
+	"fmt"
+	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,14 +28,114 @@ func TestShutdownMentionsNoLockForWorkThatHasNone(t *testing.T) {
 	})
 }
 
-func TestWorkThatShutdownCancelsIsNotLoggedAsALostLock(t *testing.T) {
+// callDuringOutage makes calls for different names that the store does not answer, and then ends the outage.
+func callDuringOutage(t *testing.T, g *guard.Guard, store *faults, calls int) {
+	store.mode.Store(frozen)
+	defer store.mode.Store(passes)
+	var all sync.WaitGroup
+	for i := range calls {
+		all.Go(func() {
+			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+			defer cancel()
+			assert.ErrorIs(t, guard.Do(ctx, g.Name("order", strconv.Itoa(i)), nothing), context.DeadlineExceeded)
+		})
+		time.Sleep(time.Millisecond)
+	}
+	all.Wait()
+}
+
+// A Guard repeats 10,000 releases and drops the others. It used to report their names for the rest of its life.
+func TestShutdownReportsAnOutageOnlyWhileItsNamesMayBeTaken(t *testing.T) {
+	for _, tc := range []struct {
+		calls int
+		after time.Duration
+		want  error
+	}{
+		{calls: 9000, after: time.Second},
+		{calls: 11_000, after: 15 * time.Minute, want: guard.ErrUnavailable},
+		{calls: 11_000, after: 15*time.Minute + 30*time.Second}, // The default TTL has passed too.
+	} {
+		t.Run(fmt.Sprint(tc.after, " after ", tc.calls, " calls"), func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				store := newFaults()
+				g := newGuard(t, store)
+				callDuringOutage(t, g, store, tc.calls)
+				time.Sleep(tc.after)
+				assert.ErrorIs(t, g.Shutdown(t.Context()), tc.want)
+			})
+		})
+	}
+}
+
+// The store counts a lease's TTL from the arrival of its request, which the network may delay by 15 minutes.
+func TestARepeatedCloseListsANameWhileALateRequestMayHoldIt(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		var out bytes.Buffer
-		g := newGuard(t, memstore.New(), guard.Observe(guard.Log(slog.New(slog.NewTextHandler(&out, nil)))))
-		working := started(func() error { return guard.Do(t.Context(), g.Name("a"), untilDone) })
-		require.Error(t, shutdownWithin(t, g, time.Second))
-		require.ErrorContains(t, <-working, `cancelled the work under "a" with token`)
-		assert.Contains(t, out.String(), `level=WARN msg="work cancelled by shutdown" lock=a`)
-		assert.NotRegexp(t, "lost|lease", out.String())
+		store := newFaults()
+		var delayed guard.Request
+		store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+			delayed = r
+			store.mode.Store(frozen)
+			return guard.Lease{}, hang(ctx)
+		}
+		g := newGuard(t, store, guard.TTL(time.Hour), guard.Wait(time.Second))
+		require.ErrorIs(t, guard.Do(t.Context(), g.Name("a"), nothing), guard.ErrUnavailable)
+		require.ErrorIs(t, g.Close(t.Context()), guard.ErrUnavailable)
+
+		time.Sleep(14 * time.Minute)
+		_, err := store.Store.Acquire(t.Context(), delayed)
+		require.NoError(t, err)
+		time.Sleep(59 * time.Minute)
+		require.False(t, free(t, store.Store, "a"))
+		require.ErrorIs(t, g.Close(t.Context()), guard.ErrUnavailable)
+
+		time.Sleep(2 * time.Minute)
+		require.True(t, free(t, store.Store, "a"))
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
+// takenAfterShutdown cancels work under n names by a Shutdown that runs out of time. It returns the names that are taken when
+// Shutdown returns, which is when the process exits, and its error.
+func takenAfterShutdown(t *testing.T, n int, trip time.Duration) (taken []string, _ error) {
+	store := newFaults()
+	store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+		time.Sleep(trip)
+		return store.Store.Acquire(ctx, r)
+	}
+	store.release = func(ctx context.Context, l guard.Lease) error {
+		time.Sleep(trip / 2)
+		defer time.Sleep(trip / 2)
+		return store.Store.Release(ctx, l)
+	}
+	g := newGuard(t, store)
+	for i := range n {
+		go func() { _ = guard.Do(t.Context(), g.Name(strconv.Itoa(i)), untilDone) }()
+	}
+	time.Sleep(5 * time.Second)
+	err := shutdownWithin(t, g, time.Second)
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	for i := range n {
+		if !free(t, store.Store, strconv.Itoa(i)) {
+			taken = append(taken, strconv.Itoa(i))
+		}
+	}
+	require.NoError(t, g.Close(t.Context()))
+	return taken, err
+}
+
+// The work returns at once and the store answers each release, so one round trip would do.
+func TestShutdownOutOfTimeReleasesADozenNamesOnASlowLink(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		taken, err := takenAfterShutdown(t, 12, 610*time.Millisecond)
+		assert.Empty(t, taken, err)
+	})
+}
+
+// The error lists ten names and counts the rest. It must include those whose releases have not reached the store.
+func TestShutdownOutOfTimeCountsEveryNameThatStaysTaken(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		taken, err := takenAfterShutdown(t, 1000, 610*time.Millisecond)
+		require.Greater(t, len(taken), 10)
+		assert.ErrorContains(t, err, "and "+strconv.Itoa(len(taken)-10)+" more are not released yet")
 	})
 }

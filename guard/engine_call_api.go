@@ -1,0 +1,128 @@
+package guard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// This file has what an operation may ask of a call, beside getting it from [acquire] and handing its work to
+// [call.run]. Each function takes Guard.mu itself.
+
+// finishWithoutResult is [call.finish] for work that ran outside [call.run], so that its result is unknown.
+func (c *call) finishWithoutResult() error {
+	c.exit = exitReturned
+	err := c.finish(nil)
+	c.propagateTroubles()
+	return err
+}
+
+// outlastedWork is called when the user's function has returned err, and ends the limit of MaxHold. It
+// reports whether the lease still stands and Shutdown has not cut the work short.
+func (c *call) outlastedWork(err error) bool {
+	if c.limit != nil {
+		c.limit.Stop()
+	}
+	valid := c.term.Valid()
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	return valid && (c.aborted == nil || err == nil)
+}
+
+// lostError says why c's lease is over.
+func (c *call) lostError() error {
+	if err := context.Cause(c.work); errors.Is(err, ErrLost) {
+		return err
+	}
+	return fmt.Errorf("%w: %q was released", ErrLost, c.name)
+}
+
+func (c *call) currentLease() Lease {
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	return c.lease
+}
+
+// undo gives l back in the background. If l has no token, it abandons the owner.
+func (c *call) undo(l Lease) {
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	c.guard.undoLocked(l, time.Now())
+}
+
+func (c *call) setCoolDown(d *coolDown) {
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	c.coolDown = d
+}
+
+// cancelCoolDown withdraws a cool-down to which a renewal may already have extended the lease. A failed
+// release is then repeated for that long.
+func (c *call) cancelCoolDown() {
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	c.coolDown, c.lease.TTL = nil, max(c.lease.TTL, c.coolDown.length)
+}
+
+// writes is the state of a call that has loaded or saved a value. Guard.mu protects it.
+type writes struct {
+	last        Version
+	unconfirmed int // While there are any, no other call may get the lease and with it the owner.
+
+	loaded, record bool // The value was read, and is the record of a job or of OncePer.
+}
+
+// valueRead returns whether noteValue was called, and with what.
+func (c *call) valueRead() (loaded, record bool) {
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	return c.writes != nil && c.writes.loaded, c.writes != nil && c.writes.record
+}
+
+// noteValue stores that c's holder has read the saved value, and whether that is a record of runs.
+func (c *call) noteValue(record bool) {
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	c.writes = cmp.Or(c.writes, &writes{})
+	c.writes.loaded, c.writes.record = true, record
+}
+
+// beginWrite returns a version above both the given one and all that c has used.
+func (c *call) beginWrite(above Version) (Version, error) {
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	if c.phase == phaseDone {
+		return Version{}, c.lostError()
+	}
+	c.writes = cmp.Or(c.writes, &writes{})
+	w := c.writes
+	if above.Compare(w.last) > 0 {
+		w.last = above
+	}
+	w.last.Count++
+	w.unconfirmed++
+	return w.last, nil
+}
+
+// endWrite notes an answer, and reports whether the stored version is one of c's.
+func (c *call) endWrite(stored Version) bool {
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	c.writes.unconfirmed--
+	return stored.Compare(c.writes.last) <= 0
+}
+
+// noteInner tells the work that ctx belongs to how a request about n has ended. The operation is empty
+// for the lock itself.
+func (n Name) noteInner(ctx context.Context, operation string, began time.Time, err error) {
+	switch c, key := enclosing(ctx), n.guard.keyOf(operation, n.name); {
+	case err == nil:
+		c.makeUp(key, began, nil)
+	case isLockFailure(err):
+		c.recordTrouble(key, trouble{err: err, at: time.Now()})
+	case isAnswer(ctx, n.name, err):
+		c.clearOutage(key, began, nil)
+	}
+}

@@ -1,0 +1,186 @@
+package guard
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/guard/internal/waiters"
+	"github.com/holdfast-go/holdfast/internal/scope"
+	"github.com/holdfast-go/holdfast/internal/untraced"
+)
+
+// This file is a call as a context: that of its work, and that of its release.
+
+// work is a call as the context of its work.
+type work call
+
+func (w *work) Deadline() (time.Time, bool) { return w.work.Deadline() }
+func (w *work) Done() <-chan struct{}       { return w.work.Done() }
+func (w *work) Err() error                  { return w.work.Err() }
+func (w *work) String() string              { return fmt.Sprintf("lock %q", w.name) }
+
+// Value builds the fencing grant when it is first needed. A shared holder has none, and leaves an outer
+// one visible. The grants of a group are already in its context.
+func (w *work) Value(key any) any {
+	switch c := (*call)(w); {
+	case key == (callKey{}):
+		return c
+	case key == (scope.ProgressKey{}):
+		return c.progressed.Load()
+	case key == (scope.LockedKey{}) && c.name != tracked:
+		return true
+	case key == (scope.LostKey{}):
+		return c.isUnderLostLease()
+	case key == (scope.GaveUpKey{}):
+		return &c.gaveUp
+	case key == [0]fence.Grant{} && c.token() != 0 && c.plan.group == nil:
+		if c.fenced.Load() == nil {
+			c.fenced.Store(new(c.withGrant(c.work)))
+		}
+		return (*c.fenced.Load()).Value(key)
+	}
+	return w.work.Value(key)
+}
+
+// withGrant adds c's token to ctx.
+func (c *call) withGrant(ctx context.Context) context.Context {
+	return fence.NewContext(ctx, fence.Grant{Name: c.name, Token: c.token(), Owner: c.owner}, c.onStaleToken)
+}
+
+// onStaleToken is told that a storage refused the token, since it has seen a higher one.
+// That is what tokens are for. But if the store's clock was set back, it would go on
+// until the clock has caught up: so the next grant is asked to be above.
+func (c *call) onStaleToken(err *fence.StaleError) {
+	c.guard.raiseFloor(c.name, err)
+	worker := c
+	if c.plan.group != nil {
+		worker = c.plan.group.last
+	}
+	worker.noteRefusal(c.guard.keyOf("fence", c.name), err)
+	c.reportStale(err)
+}
+
+// isUnderLostLease reports whether c, or any call whose work c is inside, has lost its lease.
+func (c *call) isUnderLostLease() bool {
+	for ; c != nil; c = c.outer {
+		if c.hasLostLease() {
+			return true
+		}
+	}
+	return false
+}
+
+// hasLostLease reports whether c's lease, or another of its group, was lost during the work. It takes Guard.mu itself.
+func (c *call) hasLostLease() bool {
+	if c.name == tracked {
+		return false
+	}
+	c.term.Valid() // This records a loss whose timer has not fired yet.
+	if group := c.plan.group; group != nil {
+		return group.lost.Err() != nil
+	}
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	return c.lost != nil
+}
+
+type callKey struct{ scope.Key }
+
+// enclosing returns the innermost call whose work ctx belongs to, or nil.
+func enclosing(ctx context.Context) *call {
+	c, _ := ctx.Value(callKey{}).(*call)
+	return c
+}
+
+// callOf returns the call for name that ctx is the work of, or nil, and whether it still has its lease.
+func callOf(ctx context.Context, g *core, name string) (found *call, live bool) {
+	for g != nil && !live {
+		c := enclosing(ctx)
+		if c == nil {
+			break
+		}
+		if ctx = c.ctx; c.plan.group != nil {
+			c = cmp.Or(c.plan.group.calls[name], c)
+		}
+		if at := c.guard.core; c.name == name && (at == g || at.identity == g.identity) {
+			at.mu.Lock()
+			found, live = c, c.phase.holds()
+			at.mu.Unlock()
+		}
+	}
+	return found, live
+}
+
+type originKey struct{}
+
+// originOf returns the call from whose work ctx was detached, or nil.
+func originOf(ctx context.Context) *call {
+	c, _ := ctx.Value(originKey{}).(*call)
+	return c
+}
+
+// values is the parent context of the requests after c's work, which do not end with the caller's. Once
+// the call has returned, that context may be in use for something else.
+func (c *call) values() context.Context {
+	if c.asyncRelease {
+		return untraced.Background
+	}
+	return context.WithoutCancel(c.ctx)
+}
+
+// releasing is a call as the context of its first release. It behaves like one of context.WithDeadline.
+type releasing call
+
+var closedChannel = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
+
+func (r *releasing) Deadline() (time.Time, bool) { return r.flight.deadline, true }
+func (r *releasing) String() string              { return fmt.Sprintf("release of %q", r.name) }
+
+func (r *releasing) Value(key any) any {
+	if key == (waiters.Key{}) {
+		return r
+	}
+	return (*call)(r).values().Value(key)
+}
+
+func (r *releasing) Done() <-chan struct{} {
+	if r.flight.done.Load() == nil {
+		r.flight.done.CompareAndSwap(nil, make(chan struct{}))
+	}
+	return r.flight.done.Load().(chan struct{})
+}
+
+func (r *releasing) Err() error {
+	done, _ := r.flight.done.Load().(chan struct{})
+	select {
+	case <-done:
+	default:
+		return nil
+	}
+	if r.flight.late {
+		return context.DeadlineExceeded
+	}
+	return context.Canceled
+}
+
+// listenForWaiters returns ctx as the context of a release whose store may report waiters to c.
+func (c *call) listenForWaiters(ctx context.Context) context.Context {
+	return context.WithValue(ctx, waiters.Key{}, (*releasing)(c))
+}
+
+// WaiterSeen implements [waiters.Listener], and takes Guard.mu itself. On a Redlock a majority has to report, as for
+// Lease.Waiters, since a single node may still have had the holder's own entry in its queue.
+func (r *releasing) WaiterSeen() {
+	if r.observed == nil {
+		return
+	}
+	r.guard.mu.Lock()
+	defer r.guard.mu.Unlock()
+	r.waiterReports++
+	if r.waiterReports > r.lease.Nodes/2 {
+		r.observed.wanted = true
+	}
+}

@@ -1,0 +1,179 @@
+package guard_test
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
+)
+
+type valueKey struct{}
+
+// The work's context is made when it is first asked for something. When that
+// happens must make no difference.
+func TestTheWorksContextIsTheSameWheneverItIsFirstUsed(t *testing.T) {
+	ended := func(t *testing.T, ctx context.Context, cause error) {
+		t.Helper()
+		select {
+		case <-ctx.Done():
+		default:
+			t.Error("not done")
+		}
+		assert.ErrorIs(t, ctx.Err(), context.Canceled)
+		assert.ErrorIs(t, context.Cause(ctx), cause)
+	}
+	for _, early := range []bool{true, false} {
+		t.Run(fmt.Sprint("used early: ", early), func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				store := newFaults()
+				g := newGuard(t, store, guard.TTL(time.Minute))
+				caller, cancel := context.WithTimeout(context.WithValue(t.Context(), valueKey{}, 7), time.Hour)
+				defer cancel()
+				acquire := func(name string) (*guard.Lock, context.Context) {
+					h, err := guard.Acquire(caller, g.Name(name))
+					require.NoError(t, err)
+					ctx := h.Context()
+					if early {
+						require.NoError(t, ctx.Err())
+						require.Equal(t, h.Token(), fence.From(ctx))
+					}
+					return h, ctx
+				}
+
+				h, ctx := acquire("released")
+				require.NoError(t, h.Release())
+				ended(t, ctx, context.Canceled)
+				assert.Equal(t, h.Token(), fence.From(ctx), "the token stays: that is what the storage refuses")
+
+				store.renew = func(context.Context, guard.Lease) (guard.Lease, error) { return guard.Lease{}, guard.ErrLost }
+				h, ctx = acquire("lost")
+				time.Sleep(30 * time.Second)
+				synctest.Wait()
+				ended(t, ctx, guard.ErrLost)
+				require.ErrorIs(t, h.Release(), guard.ErrLost)
+				store.renew = nil
+
+				h, ctx = acquire("caller")
+				assert.Equal(t, 7, ctx.Value(valueKey{}))
+				want, _ := caller.Deadline()
+				at, ok := ctx.Deadline()
+				assert.True(t, ok)
+				assert.Equal(t, want, at)
+				cancel()
+				ended(t, ctx, context.Canceled)
+				require.NoError(t, h.Release())
+			})
+		})
+	}
+}
+
+func TestTheWorksContextMayBeUsedFirstByManyAtOnce(t *testing.T) {
+	g := newGuard(t, newFaults())
+	for range 50 {
+		h, err := guard.Acquire(t.Context(), g.Name("a"))
+		require.NoError(t, err)
+		ctx := h.Context()
+		var all sync.WaitGroup
+		for range 4 {
+			all.Go(func() {
+				inner, cancel := context.WithCancel(ctx)
+				defer cancel()
+				<-inner.Done()
+			})
+		}
+		all.Go(func() { assert.NoError(t, h.Release()) })
+		all.Wait()
+		assert.ErrorIs(t, context.Cause(ctx), context.Canceled)
+	}
+}
+
+func TestTokensRiseAndTravelInTheContext(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		g := newGuard(t, newFaults())
+		var last fence.Token
+		for range 5 {
+			require.NoError(t, guard.Do(t.Context(), g.Name("a"), func(ctx context.Context) error {
+				assert.Greater(t, fence.From(ctx), last)
+				last = fence.From(ctx)
+				return nil
+			}))
+		}
+	})
+}
+
+func TestASharedLockLeavesTheOuterTokenVisible(t *testing.T) {
+	g := newGuard(t, memstore.New())
+	permit := g.With(guard.AtMost(5)).Name("partner")
+	var storage fence.Gate
+	assert.ErrorIs(t, guard.Do(t.Context(), permit, storage.Raise), fence.ErrMissing)
+	assert.NoError(t, guard.Do(t.Context(), g.Name("order"), func(ctx context.Context) error {
+		assert.NoError(t, guard.All(ctx, []guard.Name{permit}, storage.Raise))
+		return guard.Do(ctx, permit, storage.Raise)
+	}))
+}
+
+func TestTokensThatLagFarBehindTheClockCatchUpWithAFence(t *testing.T) {
+	var gate fence.Gate
+	require.NoError(t, guard.Do(t.Context(), newGuard(t, newFaults()).Name("a"), gate.Raise))
+	lagging := newFaults()
+	lagging.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+		l, err := lagging.Store.Acquire(ctx, r)
+		l.Token = max(r.Floor, l.Token-fence.Token((1000*time.Hour).Microseconds()))
+		return l, err
+	}
+	n := newGuard(t, lagging).Name("a")
+	require.ErrorIs(t, guard.Do(t.Context(), n, gate.Raise), fence.ErrStale)
+	require.NoError(t, guard.Do(t.Context(), n, gate.Raise))
+}
+
+// Two storages under one lock have seen tokens of a clock that was 49 and 98 minutes ahead.
+// No store grants one that is so far ahead.
+func TestStoragesFarAheadDoNotBlockAName(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		g := newGuard(t, memstore.New())
+		start := fence.Token(time.Now().UnixMicro())
+		for _, ahead := range []time.Duration{49 * time.Minute, 98 * time.Minute} {
+			require.NoError(t, guard.Do(t.Context(), g.Name("a"), func(ctx context.Context) error {
+				mark := fence.Grant{Name: "a", Token: start + fence.Token(ahead.Microseconds()), Owner: "before"}
+				grant, err := fence.Require(ctx)
+				require.NoError(t, err)
+				require.ErrorIs(t, fence.Report(ctx, fence.Check(mark, grant)), fence.ErrStale)
+				return nil
+			}))
+		}
+		time.Sleep(30 * time.Minute)
+		require.NoError(t, guard.Do(t.Context(), g.Name("a"), nothing))
+	})
+}
+
+func TestGoroutinesOfOneWorkShareItsGrant(t *testing.T) {
+	g, err := guard.New(memstore.New())
+	require.NoError(t, err)
+	lock, err := guard.Acquire(t.Context(), g.Name("x"))
+	require.NoError(t, err)
+	var readers sync.WaitGroup
+	for range 8 {
+		readers.Go(func() { assert.Equal(t, lock.Token(), fence.From(lock.Context())) })
+	}
+	readers.Wait()
+	ctx := lock.Context()
+	assert.Zero(t, testing.AllocsPerRun(100, func() { fence.From(ctx) }), "the grant is built once")
+	require.NoError(t, lock.Release())
+}
+
+func TestAProgramsOwnContextKeyDoesNotHideTheToken(t *testing.T) {
+	require.NoError(t, guard.Do(t.Context(), newGuard(t, newFaults()).Name("x"), func(ctx context.Context) error {
+		grant, err := fence.Require(ctx)
+		assert.Equal(t, grant.Token, fence.From(context.WithValue(ctx, (*fence.Grant)(nil), &grant)))
+		return err
+	}))
+}

@@ -1,0 +1,233 @@
+package guard
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/holdfast-go/holdfast/fence"
+)
+
+// This file reports a call to its observers.
+
+// observation is what a call needs only if it is observed; else it is nil.
+type observation struct {
+	lost      time.Duration  // from the beginning until the lease was lost, if it was
+	granted   chan struct{}  // closed once they know that the work begins
+	reporting sync.WaitGroup // events that come before the end
+	inner     chan struct{}  // closed after the end of a call that is nested in this one; may be nil
+
+	// Guard.mu protects these fields while the call waits or works.
+	holder    *HeldError // It is the last one that the call has met.
+	blocker   *Blocker
+	successor string // It is the trace of the call to which the lease was handed on.
+	blocked   int32  // It counts the calls of this process that the work has kept out.
+	wanted    bool   // Another process has waited. A node of a Redlock may set this even after the call has ended.
+	reported  bool   // The observers have heard of holder.
+	stale     bool   // A database has refused the token.
+
+	refused bool // The work will not begin. The caller sets this before it closes granted, and others read it afterwards.
+}
+
+// observe begins the call for the observers.
+func (c *call) observe() {
+	if g := c.guard; g.policy.observers != nil {
+		c.observed = &observation{granted: make(chan struct{})}
+		c.ctx = g.policy.observers.begin(c.ctx, c.describe())
+	}
+}
+
+func (c *call) describe() Call { return c.guard.describe(c.name, c.began) }
+
+func (c *call) report(e Event) {
+	if c.observed == nil {
+		return
+	}
+	e.Call, e.At, e.Trace = c.describe(), time.Now(), traceOf(c.ctx)
+	if e.Kind == Granted || e.Kind == Renewed {
+		e.Until = c.term.Until()
+	}
+	c.guard.policy.observers.event(c.ctx, e)
+}
+
+// reportsWaits reports whether observers have to hear of the holders that c meets.
+func (c *call) reportsWaits() bool { return c.observed != nil && c.wait != 0 }
+
+// noteHolder leaves a holder for c's goroutine to report, and returns whether it is a new one. Guard.mu is held.
+func (c *call) noteHolder(held *HeldError) bool {
+	if !c.reportsWaits() {
+		return false
+	}
+	if known := c.observed.holder; known != nil && known.Token == held.Token {
+		return false
+	}
+	c.observed.holder, c.observed.reported = c.heldBy(held.State), false
+	return true
+}
+
+// unreportedHolder returns each holder that c has met once, and otherwise nil. Guard.mu is held if c waits.
+func (c *call) unreportedHolder() *HeldError {
+	if c.observed == nil || c.observed.reported {
+		return nil
+	}
+	c.observed.reported = true
+	return c.observed.holder
+}
+
+func (c *call) reportWaiting(held *HeldError) {
+	if held != nil {
+		c.report(Event{Kind: Waiting, Holder: held})
+	}
+}
+
+func (c *call) reportGranted() {
+	if c.observed == nil {
+		return
+	}
+	c.reportWaiting(c.unreportedHolder()) // Its turn may have come before it woke up.
+	defer close(c.observed.granted)
+	c.report(Event{Kind: Granted, Token: c.token(), Blocker: c.observed.blocker})
+}
+
+func (c *call) reportHandOff() {
+	if c.observed != nil {
+		c.report(Event{Kind: HandedOn, Token: c.token(), Successor: c.observed.successor})
+	}
+}
+
+func (c *call) reportLost() {
+	defer c.observed.reporting.Done()
+	<-c.observed.granted
+	c.report(Event{Kind: Lost, Token: c.lost.Token, Err: c.lost})
+}
+
+func (c *call) reportStale(err *fence.StaleError) {
+	if c.observed == nil {
+		return
+	}
+	c.guard.mu.Lock()
+	c.observed.stale = true
+	c.guard.mu.Unlock()
+	c.report(Event{Kind: Stale, Token: err.Presented, Err: err})
+}
+
+// reportEnd reports how a call ended that had its lease.
+func (c *call) reportEnd(lost *LostError, releaseErr error) {
+	if c.observed == nil {
+		return
+	}
+	c.observed.reporting.Wait()
+	c.guard.mu.Lock()
+	stale, wanted, nodes := c.observed.stale, c.observed.wanted, c.lease.Nodes
+	c.guard.mu.Unlock()
+	o := c.outcome(ResultAcquired)
+	o.Nodes, o.Blocked = int(nodes), int(c.observed.blocked)
+	if wanted {
+		o.Blocked++
+	}
+	if c.observed.holder != nil || c.attempts > 1 {
+		o.Result = ResultAfterWait
+	}
+	o.Waited, o.HeldFor = c.waited, time.Since(c.began)-c.waited
+	if c.lost != nil {
+		o.HeldFor = c.observed.lost - c.waited
+	}
+	switch {
+	case c.exit == exitNone:
+		o.ErrorType = "panic"
+	case lost != nil:
+		o.ErrorType, o.Err = lost.ErrorType(), lost
+	case stale:
+		o.ErrorType = "fence_stale"
+	case releaseErr != nil:
+		o.ErrorType, o.Err = "release_failed", releaseErr
+	}
+	if c.observed.inner != nil {
+		<-c.observed.inner
+	}
+	c.guard.policy.observers.end(c.ctx, o)
+}
+
+// reportRefused reports a call that did not get its lease.
+func (c *call) reportRefused(err error) {
+	if c.observed == nil {
+		return
+	}
+	c.observed.refused = true
+	close(c.observed.granted) // for those who would tell of a renewal
+	c.observed.reporting.Wait()
+	o := c.outcome(ResultFailed)
+	o.Waited, o.Err = time.Since(c.began), err
+	held := errors.Is(err, ErrHeld)
+	if held && !c.guard.policy.standby {
+		c.guard.countRefused(c)
+	}
+	switch ended := c.ctx.Err(); {
+	case c.settledBy(err), held && c.guard.policy.standby:
+		o.Result, o.Err = ResultNotNeeded, nil
+	case errors.Is(ended, context.Canceled) && errors.Is(err, ended):
+		o.Result = ResultCanceled
+	case errors.Is(err, ErrUnavailable): // even if the caller's deadline cut it short
+		o.ErrorType = "unavailable"
+	case ended != nil && errors.Is(err, ended):
+		o.Result, o.ErrorType = ResultTimeout, "timeout"
+	case held && (c.wait == 0 || c.atOnce):
+		o.Result = ResultRefused
+	case held:
+		o.Result, o.ErrorType = ResultTimeout, "timeout"
+	default:
+		o.ErrorType = errorType(err)
+	}
+	c.guard.policy.observers.end(c.ctx, o)
+}
+
+func (c *call) outcome(result string) Outcome {
+	return Outcome{Call: c.describe(), Result: result, Token: c.token(), Attempts: int(c.attempts), Blocker: c.observed.blocker}
+}
+
+func errorType(err error) string {
+	var typed interface{ ErrorType() string }
+	if errors.As(err, &typed) {
+		return typed.ErrorType()
+	}
+	return "other"
+}
+
+func (c *call) isObservedSharer() bool { return c.observed != nil && c.guard.policy.permits > 0 }
+
+// noteWaiters remembers whether c's lease shows waiters at the store, before a renewal replaces it. Guard.mu is held.
+func (c *call) noteWaiters() {
+	if c.observed != nil && c.lease.Waiters {
+		c.observed.wanted = true
+	}
+}
+
+// finishBlocking completes the count of the calls that c has kept out, at the end of its work. Guard.mu is held.
+func (c *call) finishBlocking() {
+	if c.observed == nil {
+		return
+	}
+	c.noteWaiters()
+	if q := c.queue; q != nil && q.kept != nil && q.kept.wanted {
+		c.observed.wanted = true
+	}
+	if !c.isObservedSharer() {
+		return
+	}
+	c.observed.blocked += c.guard.shared[c.name].refused
+	if q := c.guard.queues[c.name]; q != nil && q.acquisition != nil && errors.Is(q.acquisition.answer, ErrHeld) {
+		c.observed.blocked += int32(q.waiting.Len())
+	}
+	if c.observed.blocked > 0 { // The waiter at the store may have been this process.
+		c.observed.wanted = false
+	}
+}
+
+// holderTrace is called while Guard.mu is held.
+func (c *call) holderTrace() string {
+	if c.phase == phaseDone { // Its context may be in use for another call.
+		return c.lease.Trace
+	}
+	return c.trace()
+}

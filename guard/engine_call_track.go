@@ -1,0 +1,75 @@
+package guard
+
+import (
+	"context"
+	"time"
+)
+
+// tracked stands for work without a lock in errors. It is no name, since names have no braces.
+const tracked = "{tracked work}"
+
+// trackWork begins a call that has no lock.
+func trackWork(ctx context.Context, g *Guard) (_ context.Context, done func(), _ error) {
+	c := &call{demand: demand{guard: g, name: tracked, ctx: ctx, began: time.Now(), plan: plainLock}, outer: enclosing(ctx)}
+	if !c.track() {
+		c.noteTrouble(ErrClosed)
+		return nil, nil, ErrClosed
+	}
+	var stops []func() bool
+	for outer := c.outer; outer != nil; outer = outer.outer {
+		stops = append(stops, outer.cancelAtLoss(c.cancel))
+	}
+	return (*work)(c), func() {
+		for _, stop := range stops {
+			stop()
+		}
+		c.untrack()
+	}, nil
+}
+
+// cancelAtLoss calls cancel when c's lease or another of its group is lost, or at once if it is already.
+func (c *call) cancelAtLoss(cancel context.CancelCauseFunc) (stop func() bool) {
+	lost := c.ensureNest().lost
+	if group := c.plan.group; group != nil {
+		lost = group.lost
+	}
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	if c.lost != nil {
+		cancel(c.lost)
+	} else if lost.Err() != nil {
+		cancel(context.Cause(lost))
+	}
+	return context.AfterFunc(lost, func() { cancel(context.Cause(lost)) })
+}
+
+func (c *call) track() (accepted bool) {
+	g := c.guard
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	expected := g.stage == draining && (g.stopping > 0 || g.isRunning(originOf(c.ctx)))
+	if c.barred() && !expected {
+		return false
+	}
+	c.work, c.cancel = context.WithCancelCause(c.ctx)
+	c.moveTo(phaseTracked)
+	g.addWorking(c)
+	g.enterLocked()
+	return true
+}
+
+func (c *call) untrack() {
+	g := c.guard
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if c.phase == phaseDone {
+		return
+	}
+	if c.propagateTroubles(); c.aborted != nil { // The work's own result is unknown here.
+		c.noteTrouble(c.aborted)
+	}
+	c.moveTo(phaseDone)
+	c.cancel(nil)
+	g.removeWorking(c)
+	g.leaveLocked()
+}

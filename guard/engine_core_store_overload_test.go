@@ -1,0 +1,180 @@
+package guard_test
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+)
+
+// busyStore serves one acquisition or renewal at a time, in the order of arrival.
+func busyStore(each time.Duration) *faults {
+	var mu sync.Mutex
+	var idleAt time.Time
+	serve := func() {
+		mu.Lock()
+		wait := max(time.Until(idleAt), 0) + each
+		idleAt = time.Now().Add(wait)
+		mu.Unlock()
+		time.Sleep(wait)
+	}
+	return delayed(serve)
+}
+
+// holdings is a set of locks that are released when the test ends.
+type holdings struct {
+	guard *guard.Guard
+	names atomic.Int32
+	mu    sync.Mutex
+	locks []*guard.Lock
+}
+
+func newHoldings(t *testing.T, store guard.Store) *holdings {
+	h := &holdings{guard: newGuard(t, store, guard.TTL(10*time.Second), guard.Wait(5*time.Second))}
+	t.Cleanup(func() {
+		h.release()
+		assert.NoError(t, h.guard.Close(context.Background()))
+	})
+	return h
+}
+
+func (h *holdings) add(class string) error {
+	l, err := guard.Acquire(context.Background(), h.guard.Name(class, strconv.Itoa(int(h.names.Add(1)))))
+	if err == nil {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.locks = append(h.locks, l)
+	}
+	return err
+}
+
+func (h *holdings) lost(class string) (n int) {
+	for _, l := range h.locks {
+		if l.Context().Err() != nil && strings.HasPrefix(l.String(), class) {
+			n++
+		}
+	}
+	return n
+}
+
+func (h *holdings) release() {
+	for _, l := range h.locks {
+		l.Release()
+	}
+}
+
+func TestAStorePastItsCapacityRefusesNewLocksAndKeepsHeldOnes(t *testing.T) {
+	for _, perSecond := range []int{50, 200} {
+		t.Run(strconv.Itoa(perSecond), func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				h := newHoldings(t, busyStore(time.Second/time.Duration(perSecond)))
+				var callers sync.WaitGroup
+				for range perSecond / 2 {
+					callers.Go(func() {
+						for began := time.Now(); time.Since(began) < 30*time.Second; {
+							if err := h.add("x"); err != nil {
+								assert.ErrorIs(t, err, guard.ErrUnavailable)
+							}
+						}
+					})
+				}
+				callers.Wait()
+				assert.Zero(t, h.lost("x"))
+				assert.Greater(t, len(h.locks), 3*perSecond, "the capacity is used")
+				_, err := guard.Try(t.Context(), h.guard.Name("more"), nothing)
+				require.ErrorIs(t, err, guard.ErrUnavailable)
+				require.ErrorContains(t, err, "overloaded")
+
+				time.AfterFunc(time.Second, h.release)
+				assert.NoError(t, guard.Do(t.Context(), h.guard.With(guard.Wait(10*time.Second)).Name("more"), nothing), "a waiting call enters once there is room")
+			})
+		})
+	}
+}
+
+func TestADistantStoreIsNotTakenForAnOverloadedOne(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		h := newHoldings(t, delayed(func() { time.Sleep(2 * time.Second) }))
+		h.guard = h.guard.With(guard.Wait(2*time.Second + time.Millisecond))
+		var callers sync.WaitGroup
+		for range 400 {
+			callers.Go(func() { assert.NoError(t, h.add("x")) })
+			time.Sleep(50 * time.Millisecond)
+		}
+		callers.Wait()
+		assert.Zero(t, h.lost("x"))
+	})
+}
+
+func TestAStalledStoreGetsABoundedNumberOfRenewals(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		f, thawed := newFaults(), make(chan struct{})
+		f.renew = func(ctx context.Context, l guard.Lease) (guard.Lease, error) {
+			<-thawed
+			return f.Store.Renew(ctx, l)
+		}
+		h := newHoldings(t, f)
+		for range 6000 {
+			require.NoError(t, h.add("x"))
+		}
+		time.Sleep(8 * time.Second)
+		assert.Less(t, f.renews.Load(), int32(5000))
+		close(thawed)
+		time.Sleep(3 * time.Second)
+		assert.Zero(t, h.lost("x"))
+	})
+}
+
+// The stuck renewals alone fill the window, and they are due before the healthy ones.
+func TestRenewalsThatHangDoNotHoldUpOthers(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		f := newFaults()
+		f.renew = func(ctx context.Context, l guard.Lease) (guard.Lease, error) {
+			if strings.HasPrefix(l.Name, "stuck") {
+				return l, hang(ctx)
+			}
+			return f.Store.Renew(ctx, l)
+		}
+		h := newHoldings(t, f)
+		for range 5000 {
+			require.NoError(t, h.add("stuck"))
+		}
+		time.Sleep(4 * time.Second)
+		h.guard = h.guard.With(guard.TTL(3 * time.Second))
+		for range 1000 {
+			require.NoError(t, h.add("healthy"))
+		}
+		time.Sleep(5 * time.Second)
+		_, err := guard.Try(t.Context(), h.guard.Name("new"), nothing)
+		assert.NoError(t, err)
+		time.Sleep(time.Second)
+		assert.Zero(t, h.lost("healthy"))
+		assert.Equal(t, 5000, h.lost("stuck"))
+	})
+}
+
+func TestALeaseEndsOnTimeWhileItsRenewalIsQueued(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		f := newFaults()
+		f.renew = func(ctx context.Context, l guard.Lease) (guard.Lease, error) { return l, hang(ctx) }
+		h := newHoldings(t, f)
+		var works []context.Context
+		for i := range 5000 {
+			require.NoError(t, h.add("x"))
+			works = append(works, h.locks[i].Context())
+		}
+		end := h.locks[0].Until()
+		for _, work := range works {
+			<-work.Done()
+			require.Zero(t, time.Until(end))
+		}
+	})
+}

@@ -1,0 +1,90 @@
+package guard
+
+import (
+	"container/heap"
+	"sync/atomic"
+	"time"
+)
+
+// sweep ends requests at their deadlines, with one timer for all of them. Starting a timer often wakes
+// another thread, so a request that is answered leaves this one alone. It then fires in vain about once
+// per time limit, however many requests there are. Guard.mu protects it, and is held for its methods.
+type sweep struct {
+	flights flights
+	timer   *time.Timer
+	next    time.Time // The timer fires then. It is zero if the timer is stopped.
+}
+
+// flight is a call's first request for the lease, and later its first one to release it.
+type flight struct {
+	deadline      time.Time
+	done          atomic.Value // It is the channel of [releasing], once somebody needs one.
+	index         int32
+	watched, late bool
+}
+
+// watch gives c's request the time limit within, counted from now.
+func (g *core) watch(c *call, now time.Time, within time.Duration) {
+	c.flight = flight{deadline: now.Add(within), late: within <= 0}
+	heap.Push(&g.flights, c)
+	if c.flight.late {
+		g.unwatch(c)
+	} else if g.next.IsZero() || c.flight.deadline.Before(g.next) {
+		g.sweepAt(c.flight.deadline)
+	}
+}
+
+// unwatch reports whether c's request was answered in time. It may be called again.
+func (g *core) unwatch(c *call) bool {
+	f := &c.flight
+	if f.watched {
+		heap.Remove(&g.flights, int(f.index))
+		if c.phase == phaseDone && !f.done.CompareAndSwap(nil, closedChannel) {
+			close(f.done.Load().(chan struct{}))
+		} else if f.late {
+			c.cancel(errSilent)
+		}
+	}
+	return !f.late
+}
+
+func (g *core) sweepAt(next time.Time) {
+	if g.next = next; g.timer != nil {
+		g.timer.Reset(time.Until(next))
+		return
+	}
+	g.timer = time.AfterFunc(time.Until(next), func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		for now := time.Now(); len(g.flights) > 0 && !now.Before(g.flights[0].flight.deadline); {
+			g.flights[0].flight.late = true
+			g.unwatch(g.flights[0])
+		}
+		if g.next = (time.Time{}); len(g.flights) > 0 {
+			g.sweepAt(g.flights[0].flight.deadline)
+		}
+	})
+}
+
+// flights is a heap by deadline.
+type flights []*call
+
+func (h *flights) Len() int           { return len(*h) }
+func (h *flights) Less(i, j int) bool { return (*h)[i].flight.deadline.Before((*h)[j].flight.deadline) }
+func (h *flights) Swap(i, j int) {
+	a := *h
+	a[i], a[j] = a[j], a[i]
+	a[i].flight.index, a[j].flight.index = a[j].flight.index, a[i].flight.index
+}
+
+func (h *flights) Push(x any) {
+	c := x.(*call)
+	c.flight.index, c.flight.watched, *h = int32(len(*h)), true, append(*h, c)
+}
+
+func (h *flights) Pop() any {
+	last := len(*h) - 1
+	(*h)[last].flight.watched = false
+	(*h)[last], *h = nil, (*h)[:last]
+	return nil
+}

@@ -1,0 +1,84 @@
+package guard
+
+import (
+	"time"
+
+	"github.com/holdfast-go/holdfast/guard/internal/renew"
+)
+
+// leaseAction is what happens to a lease after its work.
+type leaseAction int8
+
+const (
+	actionRelease     leaseAction = iota // Release it at the store.
+	actionUndo                           // It is lost: remove what may be left of it, in the background.
+	actionHandOff                        // Hand it to the next call of this process.
+	actionKeepIdle                       // Keep it for a later call, without a request.
+	actionRenewToKeep                    // Renew it in order to keep it.
+)
+
+// leaseFacts has all that decides the action for a lease.
+type leaseFacts struct {
+	lost      bool
+	private   bool // A cool-down, an unconfirmed write or the plan ties it to this call.
+	shared    bool // It is one permit of several.
+	renewed   bool // A renewal was sent, so its end at the store is uncertain.
+	panicked  bool // The process may be about to end.
+	closing   bool
+	reusable  bool // It is young enough, and has a token left, for another call.
+	waiting   bool // A call of this process waits,
+	suitsNext bool // and can use a lease with these options.
+	mayKeep   bool // The options allow keeping it.
+	kept      bool // It is already kept.
+	hot       bool // The name is used for short work again and again, by this process only.
+	async     bool // The options ask not to wait for the release.
+}
+
+// action also reports whether a request that follows from it may outlast the call.
+func (e leaseFacts) action() (f leaseAction, background bool) {
+	reuse := !e.private && !e.shared && !e.renewed && !e.closing
+	keep := reuse && e.mayKeep && !e.panicked
+	// The queue does not track permits, so the next call would be refused by an unreleased one.
+	background = e.async && !e.panicked && !e.private && !e.shared
+	switch {
+	case e.lost:
+		return actionUndo, true
+	case reuse && e.reusable && e.suitsNext:
+		return actionHandOff, false
+	case keep && e.reusable && e.kept && !e.waiting:
+		return actionKeepIdle, false
+	case keep && e.hot:
+		return actionRenewToKeep, background
+	}
+	return actionRelease, background
+}
+
+const (
+	handOffWindow = 50 * time.Millisecond // Waiters at the store wait no longer than this and one piece of work.
+	maxHandOffs   = 20                    // More hand-offs would save round trips, and let them wait longer.
+)
+
+// reusable reports whether another call can begin on c's lease. The limits protect waiters at the
+// store, and the next holder, which expects most of its TTL.
+func (q *queue) reusable(c *call) bool {
+	if k := q.kept; k != nil {
+		return !k.wanted && q.core.idle == nil && q.core.floors[q.name] == 0 &&
+			c.token()+1 < c.lease.Token+TokensPerGrant && k.term.Young() > 0
+	}
+	return c.handOffs < maxHandOffs && time.Since(c.lease.Since) < min(handOffWindow, c.lease.Until.Sub(c.lease.Since)/4)
+}
+
+// handOff lets next begin with c's lease, which lasts for t.
+func (q *queue) handOff(c, next *call, t renew.Term) {
+	next.lease, next.firstToken, next.handOffs = c.lease, c.firstToken, c.handOffs+1
+	if q.kept != nil { // A kept lease has no limit on its hand-offs.
+		next.firstToken, next.handOffs = c.token()+1, 0
+	}
+	if c.observed != nil {
+		c.observed.successor = next.trace()
+	}
+	if next.phase == phaseQueued {
+		q.dismiss(next, nil)
+	}
+	q.hold(next, t)
+}

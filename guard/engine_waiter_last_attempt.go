@@ -1,0 +1,97 @@
+package guard
+
+import "time"
+
+// This file is the last attempt of a waiting call: the one with which its schedule ends, or the extra one
+// before a limit that would end a pause. Guard.mu is held.
+
+// settleLastAttempt returns the error that ends w's wait if its last attempt is known to have failed. Otherwise
+// the next answer decides.
+func (w *waiter) settleLastAttempt() error {
+	q := w.queue
+	switch {
+	case w.outlastsBackoff():
+		w.restartBackoff()
+	case w.followsExtraAttempt(): // Without that attempt the call would have waited until its limit, so it still does.
+	case q.holder != nil && !q.isReleasing():
+		return w.heldBy(q.holderState())
+	case q.isReleasing() || q.acquisition.answer == nil: // A release or a request is on its way.
+		w.listen()
+	case w.isAttemptAnswered():
+		return w.errorFor(q.acquisition.answer)
+	default: // The last request is older than the attempt, and the obstacle may have gone since.
+		w.listen()
+		q.bookNow()
+	}
+	return nil
+}
+
+func (w *waiter) isScheduleOver() bool {
+	s := w.schedule()
+	return s != nil && s.step == stepLast
+}
+
+// outlastsBackoff reports whether w goes on although its Backoff has ended, because this Guard has had the
+// lock during that run of it. The call must have another bound: Wait, or the result that the holder caches.
+func (w *waiter) outlastsBackoff() bool {
+	q, all := w.queue, w.schedules
+	pollsByBackoff := q.obstacle == heldPolling && all != nil && all.waitBy == nil
+	hasOtherBound := w.wait > 0 || w.plan.caches
+	if !pollsByBackoff || !hasOtherBound {
+		return false
+	}
+	holdsNow := q.holder != nil || q.core.shared[q.name].holders > 0
+	now, before := q.requests.contention, all.forHolder.before
+	return holdsNow || now.turns > before.turns || now.permits > before.permits
+}
+
+// restartBackoff begins another run of w's schedule for a holder. It pauses first, since a run may have
+// only one attempt.
+func (w *waiter) restartBackoff() {
+	q, s := w.queue, w.schedule()
+	pause := max(coalesceWindow, w.guard.crowdPause())
+	*s = schedule{policy: s.policy, step: stepPause, attempt: time.Now().Add(pause), before: q.requests.contention}
+	s.extra = w.planExtraAttempt(s.attempt)
+	notify(w.notified)
+}
+
+// planExtraAttempt returns when to ask once more during a pause that begins now and lasts until next. That
+// is zero if the next attempt comes in time for w's limit, or if no answer could.
+//
+// The attempt is made a second before the limit, which leaves time to connect, or after half of the remaining
+// time if that is later.
+func (w *waiter) planExtraAttempt(next time.Time) time.Time {
+	limit := w.giveUpAt()
+	if limit.IsZero() || w.hadExtraAttempt() {
+		return time.Time{}
+	}
+	trip := max(w.guard.health.RoundTrip(), pauseMargin)
+	lead := min(w.guard.health.Limit(tryLimit), time.Until(limit)/2)
+	timeToAnswer := max(lead/4, trip) // A quarter of the usual lead is minSilence, which a healthy store may take.
+	comesInTime := limit.Sub(next) > timeToAnswer
+	if comesInTime || lead < trip {
+		return time.Time{}
+	}
+	return limit.Add(-lead)
+}
+
+// makeExtraAttempt books a request that the schedule does not count, so its failure ends no wait.
+func (w *waiter) makeExtraAttempt(s *schedule) {
+	s.extra = time.Time{}
+	if w.queue.polls() {
+		w.extraFor, s.hadExtra = w.giveUpAt(), true
+		w.bookAttempt()
+	}
+}
+
+// hadExtraAttempt reports whether w has made the extra attempt before its present limit.
+func (w *waiter) hadExtraAttempt() bool {
+	return !w.extraFor.IsZero() && w.extraFor.Equal(w.giveUpAt())
+}
+
+// followsExtraAttempt reports whether w has changed to its present schedule only with its extra attempt, which
+// found an outage in place of a holder or the reverse.
+func (w *waiter) followsExtraAttempt() bool {
+	s := w.schedule()
+	return s != nil && !s.hadExtra && w.hadExtraAttempt()
+}

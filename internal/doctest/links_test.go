@@ -1,0 +1,88 @@
+package doctest_test
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	codeBlock   = regexp.MustCompile("(?ms)^ *```([^\n]*)\n(.*?)^ *```$")
+	inlineCode  = regexp.MustCompile("`[^`]*`")
+	link        = regexp.MustCompile(`(?:\]\(|src="|srcset=")([^)"]+)`)
+	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
+)
+
+// readPages returns the text of each Markdown file by its path.
+func readPages(t *testing.T) map[string]string {
+	pages := map[string]string{}
+	require.NoError(t, fs.WalkDir(os.DirFS("."), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && name != "." && strings.HasPrefix(entry.Name(), "."):
+			return fs.SkipDir
+		case path.Ext(name) != ".md":
+			return nil
+		}
+		text, err := os.ReadFile(name)
+		pages[name] = string(text)
+		return err
+	}))
+	require.Contains(t, pages, "README.md")
+	return pages
+}
+
+// anchors returns the fragments that GitHub makes of a page's headings.
+func anchors(text string) (all []string) {
+	for _, m := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(text, ""), -1) {
+		all = append(all, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	return all
+}
+
+func TestLinksLeadToFilesAndHeadings(t *testing.T) {
+	pages := readPages(t)
+	for page, text := range pages {
+		prose := inlineCode.ReplaceAllString(codeBlock.ReplaceAllString(text, ""), "")
+		for _, m := range link.FindAllStringSubmatch(prose, -1) {
+			if strings.Contains(m[1], "://") {
+				continue
+			}
+			file, anchor, hasAnchor := strings.Cut(m[1], "#")
+			target := page
+			if file != "" {
+				target = path.Join(path.Dir(page), file)
+			}
+			_, err := os.Stat(target)
+			if assert.NoError(t, err, "%s links to %s", page, m[1]) && hasAnchor {
+				assert.Contains(t, anchors(pages[target]), anchor, "%s links to %s", page, m[1])
+			}
+		}
+	}
+}
+
+func TestReadmeLinksToEveryPageOfTheManual(t *testing.T) {
+	pages := readPages(t)
+	var missing []string
+	for page := range pages {
+		if strings.HasPrefix(page, "docs/") && !strings.Contains(pages["README.md"], "]("+page) {
+			missing = append(missing, page)
+		}
+	}
+	assert.Empty(t, missing)
+}
+
+func TestReadmeBeginsWithTheCommandsToGetStarted(t *testing.T) {
+	beginning, _, _ := strings.Cut(readPages(t)["README.md"], "<picture>")
+	for _, command := range []string{"go get ", "go run ./cmd/holdfast demo", "make test"} {
+		assert.Contains(t, beginning, command)
+	}
+}

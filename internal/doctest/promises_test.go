@@ -1,0 +1,204 @@
+package doctest_test
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// promises are the rows of docs/guarantees.md, and what shows that they are true: a test function below a directory, or a case of a model with its
+// verdict.
+var promises = map[string][]string{
+	"one Redis that keeps its data": {
+		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
+		"guard/redisstore/timing TestNeverTwoLiveContextsWhateverTheLinkDoes",
+		"guard/redisstore/timing TestTokensRiseWhateverHappensToTheirHolders",
+		"guard/redisstore TestARestartThatKeepsTheDataIsNoticedByNobody",
+		"model mark | mark expires a while after its token: holds",
+	},
+	"one Redis with restart grace": {
+		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
+		"guard/redisstore TestRestartGrace",
+		"guard/redlock/timing TestANodeRestartedEmptyGivesNoLeaseAwayTwice",
+		"guard/redlock/timing TestALeaseThatSurvivesARestartIsRenewedInGrace",
+		"guard/redlock/timing TestWithoutINFOThereIsNoGrantUnderGrace",
+		"guard/redisstore TestTokensRiseOverLossOfAllDataAndRestart",
+		"model redlock | 3 wipes, grace as long as the TTL: holds",
+		"model redlock | 1 wipe, grace shorter than the TTL: violates ME",
+	},
+	"one Redis that loses data, without grace": {
+		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
+		"guard/redisstore TestAnEvictedLeaseIsNoticedAtTheNextRenewal",
+		"guard/redlock/timing TestWithoutGraceANodeRestartedEmptyGivesALeaseAway",
+		"guard/redisstore TestTokensRiseOverLossOfAllDataAndRestart",
+		"model redlock | 1 wipe, no grace: violates ME",
+	},
+	"primary and replica (Sentinel, Cluster)": {
+		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
+		"guard/redisstore TestAPromotedReplicaWithoutTheLeaseIsNoticedAtTheNextRenewal",
+		"guard/redisstore TestTokensRiseOverAFailoverThatTakesLongerThanClocksDiffer",
+	},
+	"primary and replicas with redisstore.Replicas(n)": {
+		"internal/lab/faults/failover TestFailoverIsSafeOnlyWithReplicas",
+		"guard/redisstore TestReplicasConfirmRepeatedRequestsAndReads",
+		"guard/redisstore TestReplicasLeaveNoGrantOnAReplacedPrimary",
+		"guard/redisstore TestReplicasFollowTheSlotOnACluster",
+		"guard/redisstore TestCheckFailsWithMoreReplicasThanTheOptionCounts",
+	},
+	"PostgreSQL that keeps its data, over a crash too": {
+		"internal/lab/stores/pgstore TestFleet",
+		"internal/lab/stores/pgstore TestALeaseStandsAfterACrash",
+		"internal/lab/stores/pgstore TestAClockThatWasSetBackStopsNobody",
+	},
+	"PostgreSQL with a failover": {
+		"internal/lab/stores/pgstore TestSynchronousReplicationKeepsLeasesOverAFailover",
+	},
+	"PostgreSQL with the data beside the locks, and sqlfence.Leases": {
+		"internal/lab/stores/pgstore TestNobodyGetsANameWhileATransactionReliesOnItsLease",
+		"internal/lab/stores/pgstore TestATransactionWhoseLeaseIsOverIsRefused",
+	},
+	"etcd": {
+		"guard/etcdstore TestFleet",
+		"guard/etcdstore TestALeaseStandsAfterACrash",
+		"guard/etcdstore TestALeaseStandsAfterItsLeaderWasKilled",
+		"guard/etcdstore TestARenewalByALeaderThatWasFrozenCountsForNothing",
+		"guard/etcdstore TestAFrozenFollowerEndsNoLease",
+		"guard/etcdstore TestTokensRiseOverALossOfAllData",
+	},
+	"MySQL that keeps its data, over a crash too": {
+		"internal/lab/stores/mysqlstore TestLeasesTokensAndSavedValuesSurviveACrash",
+		"internal/lab/stores/mysqlstore TestASlowHolderOutlastsManyWaitersWhoSeeNoOutage",
+	},
+	"MySQL with a failover": {
+		"internal/lab/stores/mysqlstore TestAReplicaIsRefusedUntilItIsPromotedAndThenHasTheLocks",
+	},
+	"ZooKeeper": {
+		"guard/zkstore TestBackend",
+		"guard/zkstore TestBackendOnAnEnsemble",
+		"guard/zkstore TestALockOutlastsACrash",
+		"guard/zkstore TestALockOutlastsTheLeader",
+		"guard/zkstore TestALeaderWithoutAMajorityAnswersNoRead",
+		"guard/casstore TestAClockWithinTheSkewEndsNoLeaseEarly",
+	},
+	"ZooKeeper, when a session expires": {
+		"guard/zkstore TestALockOutlastsItsSession",
+		"guard/zkstore TestAProcessFrozenBeyondItsSessionLosesItsLockAndGoesOn",
+	},
+	"ZooKeeper, when a clock is off by more than Skew": {
+		"guard/casstore TestAWrongEstimateBreaksNeitherExclusionNorOrder",
+		"guard/casstore TestAClockBeyondTheSkewEndsALeaseEarlyButKeepsOrder",
+	},
+	"ZooKeeper, beside Curator's locks": {
+		"guard/zkstore TestTheUsualRecipeIsNotExcluded",
+	},
+	"your own backend of casstore": {
+		"guard/casstore TestContract",
+		"guard/casstore TestTheSuiteRefusesAWrongBackend",
+		"guard/casstore TestOnlyIdleItemsAreDeletedAndTokensStillRise",
+	},
+	"Kubernetes": {
+		"internal/lab/stores/kubestore TestFleet",
+		"internal/lab/stores/kubestore TestLeaderAndStandbyOutlastARestartOfTheAPIServer",
+		"internal/lab/stores/kubestore TestWrongDateOfAProxyChangesNothing",
+		"guard/kubestore TestNewProcessSeesTheEndOfALeaseWithinFourSecondsWhateverItsClock",
+	},
+	"Kubernetes, when a held Lease is deleted": {
+		"internal/lab/stores/kubestore TestTokensRiseAfterDeletion",
+		"internal/lab/stores/kubestore TestDelayedWriteDoesNotRecreateADeletedLease",
+	},
+	"Kubernetes, beside client-go's election": {
+		"internal/lab/stores/kubestore TestClientGoIsToldOfOneSecondMore",
+		"internal/lab/stores/kubestore TestTermOfClientGoOverridesTheAnnotation",
+		"internal/lab/stores/kubestore TestLateReleaseOfClientGoEndsTheLeaseButKeepsOrder",
+	},
+	"redlock.New of 3 or 5": {
+		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
+		"guard/redlock TestQuorumKeepsTheContract",
+		"guard/redlock/timing TestContract",
+		"guard/redlock/timing TestANodeRestartedEmptyGivesNoLeaseAwayTwice",
+		"guard/redlock/timing TestMissedNodesAreRepairedAndNeverTwoHold",
+		"guard/redlock/timing TestARestartedNodeGetsTheLeaseBackAfterItsGrace",
+		"guard/redlock/timing TestARenewalPutsNothingOnANodeThatARivalCounts",
+		"guard/redlock/timing TestTokensRiseWhileEveryNodeLosesItsData",
+		"guard/redlock/timing TestTokensOfAWrittenBackGrantAreItsOwn",
+		"guard/redisstore/timing TestAFrozenNodeOfAQuorumCostsNobodyAnything",
+		"guard/redisstore/timing TestBlackHolesOfAQuorum",
+		"guard/redisstore/timing TestTokensRiseOver100000GrantsOfAQuorum",
+		"model tokens | agreed base or write-back: holds",
+		"model redlock | renewal, leases end early, margin: holds",
+		"model redlock | 1 wipe, grace, three attempts: holds",
+		"model redlock | 1 wipe, proposals as far ahead as grace is long: violates ORDER",
+		"model redlock | 1 wipe, grace longer than clocks of nodes are apart: holds",
+	},
+	"a client paused beyond its lease": {
+		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
+		"guard/redisstore TestAHolderStoppedBeyondItsLeaseKnowsWhenAwake",
+		"guard/redisstore TestAWaiterStoppedAcrossItsGrantDoesNotEnter",
+		"fence TestPausedHolderLosesNoUpdateIfMarksAreRaisedBeforeTheRead",
+	},
+	"a machine that was suspended": {
+		"guard TestSleepBeyondTheLeaseIsALossEvenIfTheKeyIsStillOurs",
+		"guard TestSleepIsNoticedByTheTick",
+		"guard TestGrantAcrossASleepIsConfirmedByARenewal",
+		"guard TestALeaseThatEndedInASleepIsNotHandedOn",
+	},
+	"a clock that is set": {
+		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
+		"model mark | clock steps back less than marks are kept: holds",
+		"model mark | clock steps back as far as marks are kept: violates ORDER",
+		"model redlock | leases end early, no margin: violates ME",
+	},
+}
+
+func TestEveryPromiseIsBackedByATestOrAModel(t *testing.T) {
+	verdicts, err := os.ReadFile("docs/results/models.md")
+	require.NoError(t, err)
+	for promise, evidence := range promises {
+		assert.NotEmpty(t, evidence, promise)
+		for _, e := range evidence {
+			where, what, _ := strings.Cut(e, " ")
+			if where != "model" {
+				assert.True(t, hasTest(t, where, what), "%s: no %s in %s", promise, what, where)
+				continue
+			}
+			name, verdict, _ := strings.Cut(what, ": ")
+			row := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(name) + ` \| [^|]* \| ` + verdict + ` \| ` + verdict + ` \|`)
+			assert.Regexp(t, row, string(verdicts), "%s: no such verdict", promise)
+		}
+	}
+}
+
+func hasTest(t *testing.T, dir, name string) bool {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
+	require.NoError(t, err)
+	for _, f := range files {
+		text, err := os.ReadFile(f)
+		require.NoError(t, err)
+		if strings.Contains(string(text), "\nfunc "+name+"(t *testing.T)") {
+			return true
+		}
+	}
+	return false
+}
+
+func TestEveryPromiseIsListed(t *testing.T) {
+	text, err := os.ReadFile("docs/guarantees.md")
+	require.NoError(t, err)
+	_, table, found := strings.Cut(string(text), "| Store and event | Exclusion | Order |\n|---|---|---|\n")
+	require.True(t, found)
+	table, _, _ = strings.Cut(table, "\n\n")
+	rows := 0
+	for row := range strings.Lines(table) {
+		cells := strings.Split(strings.Trim(strings.ReplaceAll(row, "`", ""), "| \n"), " | ")
+		require.Len(t, cells, 3, row)
+		assert.Contains(t, promises, cells[0], "a line without evidence")
+		rows++
+	}
+	assert.Len(t, promises, rows, "evidence for a line that is gone")
+}

@@ -1,0 +1,246 @@
+package firewall_test
+
+import (
+	"go/ast"
+	"go/importer"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// These tests check the rules of "The files of guard" in docs/architecture.md. A file's name says which apply to it.
+
+var (
+	// ownerFile matches the files of the engine's four main types.
+	ownerFile = regexp.MustCompile(`^engine_(call|core|queue|waiter)[_.]`)
+
+	// sharedFile matches the files that every other may use.
+	sharedFile = regexp.MustCompile(`^(engine\.|(errors|guard|name|observer|option|store)[_.])`)
+
+	// engineAPI is what the other files use of the engine, beside constants, engine.go and engine_call_api.go.
+	// None of it needs a mutex or gives access to one.
+	engineAPI = strings.Fields(`
+		acquire runUnder trackWork callOf enclosing originKey originOf work
+		call call.run call.term call.token call.report call.noteEnd call.innerCause call.reachedMaxHold
+		demand.ctx demand.guard demand.name demand.plan
+		core newCore core.offerRecheck core.begun core.hasSaved core.health core.retryRequest
+		core.store safeStore.Store safeStore.Acquire safeStore.Renew safeStore.Release
+		core.close core.shutdown core.beginDrain core.keepTracking core.closed core.closedFor core.isSealed`)
+
+	// foreignWrites has the fields that the files of one type assign although another type owns them. Do not add to
+	// it: give the owner a method.
+	foreignWrites = map[string]string{
+		"core":   "call.aborted call.flight call.slot observation.blocked",
+		"waiter": "queue.pollUntil",
+		"queue": `call.asyncRelease call.ended call.firstToken call.handOffs call.lease call.waiter demand.atOnce demand.attempts
+			observation.blocked observation.blocker observation.holder observation.reported observation.successor
+			waiter.err waiter.extraFor waiter.position core.floors core.kept core.queues core.scheduled core.streaks`,
+	}
+)
+
+func inEngine(file string) bool { return strings.HasPrefix(file, "engine") }
+
+// ownerOf returns the main type to which a file belongs, or "".
+func ownerOf(file string) string {
+	if m := ownerFile.FindStringSubmatch(file); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+func TestEachDeclarationOfGuardStandsInItsFile(t *testing.T) {
+	g := checkGuard(t)
+	for _, name := range g.Scope().Names() {
+		object := g.Scope().Lookup(name)
+		home := g.fileOf(object)
+		assert.False(t, inEngine(home) && object.Exported(), "%s exports %s", home, name)
+		if inEngine(home) && ownerOf(home) == "" {
+			assert.Equal(t, "engine.go", home, "a file of the engine is named after its type")
+		}
+		named, ok := object.Type().(*types.Named)
+		if !ok || named.Obj() != object {
+			continue
+		}
+		for method := range named.Methods() {
+			file := g.fileOf(method)
+			if inEngine(home) {
+				assert.Equal(t, ownerOf(home), ownerOf(file), "%s has %s.%s, whose type is in %s", file, name, method.Name(), home)
+			} else {
+				assert.False(t, inEngine(file) && method.Exported(), "%s exports %s.%s", file, name, method.Name())
+			}
+		}
+	}
+}
+
+func TestTheEngineUsesNoOperation(t *testing.T) {
+	g := checkGuard(t)
+	for id, object := range g.uses {
+		if home := g.fileOf(object); inEngine(g.fileOf(id)) && !inEngine(home) && !sharedFile.MatchString(home) {
+			t.Errorf("%v: the engine uses %s of %s", g.fset.Position(id.Pos()), id.Name, home)
+		}
+	}
+}
+
+func TestOtherFilesUseOnlyTheAPIOfTheEngine(t *testing.T) {
+	g := checkGuard(t)
+	used := map[string]bool{}
+	for id, object := range g.uses {
+		home := g.fileOf(object)
+		_, constant := object.(*types.Const)
+		open := constant || ownerOf(home) == "" || home == "engine_call_api.go"
+		if open || inEngine(g.fileOf(id)) {
+			continue
+		}
+		name := g.names[object]
+		used[name] = true
+		if !slices.Contains(engineAPI, name) {
+			t.Errorf("%v: %s is private to the engine; see engine_call_api.go", g.fset.Position(id.Pos()), name)
+		}
+	}
+	assert.Subset(t, slices.Collect(maps.Keys(used)), engineAPI, "remove what is no longer used")
+}
+
+func TestAFieldOfTheEngineIsAssignedByItsOwner(t *testing.T) {
+	g := checkGuard(t)
+	found := map[string][]string{}
+	for _, id := range g.assignedFields() {
+		field := g.uses[id]
+		if field == nil {
+			continue
+		}
+		writer, owner := ownerOf(g.fileOf(id)), ownerOf(g.fileOf(field))
+		if owner == "" || writer == owner {
+			continue
+		}
+		found[writer] = append(found[writer], g.names[field])
+		if !slices.Contains(strings.Fields(foreignWrites[writer]), g.names[field]) {
+			t.Errorf("%v: only engine_%s*.go may assign %s", g.fset.Position(id.Pos()), owner, g.names[field])
+		}
+	}
+	for writer, fields := range foreignWrites {
+		assert.Subset(t, found[writer], strings.Fields(fields), "remove what is no longer assigned")
+	}
+}
+
+func TestEachTestFileOfGuardIsNamedAfterASourceFile(t *testing.T) {
+	stems := []string{"example", "export", "helper"}
+	for _, path := range guardSources(t) {
+		stems = append(stems, strings.TrimSuffix(filepath.Base(path), ".go"))
+	}
+	tests, err := filepath.Glob(root + "/guard/*_test.go")
+	require.NoError(t, err)
+	require.NotEmpty(t, tests)
+	for _, test := range tests {
+		assert.Regexp(t, "^("+strings.Join(stems, "|")+")_", filepath.Base(test))
+	}
+}
+
+// guardPackage is package guard without its tests.
+type guardPackage struct {
+	*types.Package
+	fset  *token.FileSet
+	files []*ast.File
+	uses  map[*ast.Ident]types.Object // It has the package's own objects.
+	names map[types.Object]string     // A field or method has the name of its type in front.
+}
+
+func (g *guardPackage) fileOf(at interface{ Pos() token.Pos }) string {
+	return filepath.Base(g.fset.Position(at.Pos()).Filename)
+}
+
+// assignedFields returns each field that a statement assigns, counts or deletes from.
+func (g *guardPackage) assignedFields() (fields []*ast.Ident) {
+	for _, file := range g.files {
+		for node := range ast.Preorder(file) {
+			for _, target := range targetsOf(node) {
+				if element, ok := target.(*ast.IndexExpr); ok {
+					target = element.X
+				}
+				if selector, ok := target.(*ast.SelectorExpr); ok {
+					fields = append(fields, selector.Sel)
+				}
+			}
+		}
+	}
+	return fields
+}
+
+func targetsOf(node ast.Node) []ast.Expr {
+	switch n := node.(type) {
+	case *ast.AssignStmt:
+		return n.Lhs
+	case *ast.IncDecStmt:
+		return []ast.Expr{n.X}
+	case *ast.CallExpr:
+		if types.ExprString(n.Fun) == "delete" {
+			return n.Args[:1]
+		}
+	}
+	return nil
+}
+
+func guardSources(t *testing.T) []string {
+	t.Helper()
+	paths, err := filepath.Glob(root + "/guard/*.go")
+	require.NoError(t, err)
+	return slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") })
+}
+
+// checkGuard type-checks package guard against the compiled packages that it imports.
+func checkGuard(t *testing.T) *guardPackage {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-export", "-f={{.ImportPath}} {{.Export}}", "./guard")
+	cmd.Dir = root
+	out, err := cmd.Output()
+	require.NoError(t, err)
+	exports := map[string]string{}
+	for line := range strings.Lines(string(out)) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		exports[path] = file
+	}
+	g := &guardPackage{fset: token.NewFileSet(), uses: map[*ast.Ident]types.Object{}}
+	for _, path := range guardSources(t) {
+		file, err := parser.ParseFile(g.fset, path, nil, 0)
+		require.NoError(t, err)
+		g.files = append(g.files, file)
+	}
+	config := types.Config{Importer: importer.ForCompiler(g.fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })}
+	g.Package, err = config.Check(module+"/guard", g.fset, g.files, &types.Info{Uses: g.uses})
+	require.NoError(t, err)
+	maps.DeleteFunc(g.uses, func(_ *ast.Ident, object types.Object) bool { return object.Pkg() != g.Package })
+	g.names = qualifiedNames(g.Scope())
+	return g
+}
+
+func qualifiedNames(scope *types.Scope) map[types.Object]string {
+	names := map[types.Object]string{}
+	for _, name := range slices.Backward(scope.Names()) { // Types that are defined as a call share its fields, and sort after it.
+		object := scope.Lookup(name)
+		names[object] = name
+		named, ok := object.Type().(*types.Named)
+		if !ok || named.Obj() != object {
+			continue
+		}
+		for method := range named.Methods() {
+			names[method] = name + "." + method.Name()
+		}
+		if fields, ok := named.Underlying().(*types.Struct); ok {
+			for field := range fields.Fields() {
+				names[field] = name + "." + field.Name()
+			}
+		}
+	}
+	return names
+}
