@@ -55,6 +55,7 @@ func TestTryGivesAServiceThatDoesNotAnswerOneSecond(t *testing.T) {
 	})
 }
 
+// This is one of the differences from other libraries that docs/moving.md lists.
 func TestTryInsideItsOwnLockIsAnErrorAndNoSkip(t *testing.T) {
 	locks, err := guard.New(memstore.New())
 	require.NoError(t, err)

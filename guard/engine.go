@@ -35,10 +35,10 @@ type plan struct {
 	endless        bool             // The work does not end by itself, so Shutdown cancels it at once.
 	caches         bool             // Others get the result, so even nil is not trusted once Shutdown has cancelled the work.
 	tagged         bool             // Others can recognize the lease, see traceTag.
-
-	expendable bool // An overloaded lock may pass the call over, see engine_queue_overload.go.
+	expendable     bool             // An overloaded lock may pass the call over, see engine_queue_overload.go.
 }
 
+// Calls share these plans, which saves each an allocation.
 var (
 	plainLock = &plan{}
 	plainWork = &plan{expendable: true}
@@ -56,17 +56,17 @@ const traceTag = "fe-"
 type coolDown struct {
 	from    renew.Moment
 	length  time.Duration
-	value   string                                               // what others are answered meanwhile
-	release func(context.Context, *call, Lease, *coolDown) error // replaces the ordinary release if it is set
+	value   string                                               // Other callers get it as the cached result.
+	release func(context.Context, *call, Lease, *coolDown) error // If set, it replaces the ordinary release.
 }
 
 func (d *coolDown) left() time.Duration { return max(0, d.length-d.from.Since()) }
 
-// grant is a lease with the term that the renewer counts by.
+// grant is a lease from the store, with the term from which its renewals are scheduled.
 type grant struct {
 	lease Lease
 	term  renew.Term
-	asked Request // A layer may have changed the one in lease.
+	asked Request // It is the request as the engine sent it. A layer may have changed the one in lease.
 }
 
 const (
@@ -82,8 +82,8 @@ func newOwner() string {
 	return string(base64.RawURLEncoding.AppendEncode(make([]byte, 0, 22), b[:]))
 }
 
-// callSafely calls what the user gave us, whose panic must not keep a lease from being
-// released, nor end the process.
+// callSafely calls a function of the user's and logs its panic, which must neither keep a lease from being released nor
+// end the process.
 func callSafely(what string, f func()) {
 	defer func() {
 		if p := recover(); p != nil {

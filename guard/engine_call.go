@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
-// call is one use of a lock: it waits for its turn, holds the lease while the work runs, and gives it back.
+// call is one use of a lock: it waits for its turn, holds the lease while the work runs, and releases it.
 // Its [phase] says how far it has come, and engine_call_fastpath.go follows one from beginning to end.
 //
 // The fields are grouped by who may touch them. Small ones are adjacent, since more padding would move a call
@@ -40,7 +40,7 @@ type call struct {
 	// Guard.mu protects these. It is not needed to read lost after the move to phaseLost or phaseDone. Nor does a
 	// release need it to read asyncRelease, lease and ended, which do not change while the release runs.
 	phase        phase         // It says how far the call has come. Only [call.moveTo] changes it.
-	asyncRelease bool          // The lease is given back after the call has returned, so ctx must not be used for that.
+	asyncRelease bool          // The lease is released after the call has returned, so ctx must not be used for that.
 	queue        *queue        // It is the queue of the name, and nil while the call is in core.alone.
 	waiter       *waiter       // It decides when the wait ends. It is nil unless the call was queued since it last entered.
 	flight       flight        // It limits the request that the sweep watches. [releasing] uses it without Guard.mu.
@@ -68,12 +68,6 @@ type call struct {
 // exit is how the work of a call has ended.
 type exit int8
 
-const (
-	exitNone      exit = iota // The work has not returned. If it has ended, it has panicked or called runtime.Goexit.
-	exitReturned              // It has returned an error, or a result that the call does not know.
-	exitSucceeded             // It has returned nil.
-)
-
 // exitOf returns the exit of work that has returned err.
 func exitOf(err error) exit {
 	if err != nil {
@@ -88,6 +82,27 @@ func (c *call) token() fence.Token {
 		return 0
 	}
 	return c.firstToken + fence.Token(c.handOffs)
+}
+
+// barred reports whether Close or Shutdown forbids c to wait or to begin its work. Guard.mu is held.
+func (c *call) barred() bool {
+	g := c.guard.core
+	if g.stage != draining || c.plan.endless {
+		return g.stage != serving
+	}
+	return !g.isRunning(c.outer)
+}
+
+// ensureQueue returns the queue of c's name, and makes one if c has been the only call for that name. It returns nil if
+// c has not entered. Guard.mu is held.
+func (c *call) ensureQueue() *queue {
+	g := c.guard.core
+	if c.queue != nil || g.alone[c.name] != c {
+		return c.queue
+	}
+	c.queue = newQueue(c)
+	g.addQueue(c.queue)
+	return c.queue
 }
 
 // leave is the last step of a call whose work has run. Close no longer waits for c afterwards.
@@ -133,23 +148,8 @@ func (c *call) giveUp() {
 	g.leaveLocked()
 }
 
-// ensureQueue returns the queue of c's name, and makes one if c has been alone. It is nil if c has not entered.
-// Guard.mu is held.
-func (c *call) ensureQueue() *queue {
-	g := c.guard.core
-	if c.queue != nil || g.alone[c.name] != c {
-		return c.queue
-	}
-	c.queue = newQueue(c)
-	g.addQueue(c.queue)
-	return c.queue
-}
-
-// barred reports whether c may no longer wait or begin. Guard.mu is held.
-func (c *call) barred() bool {
-	g := c.guard.core
-	if g.stage != draining || c.plan.endless {
-		return g.stage != serving
-	}
-	return !g.isRunning(c.outer)
-}
+const (
+	exitNone      exit = iota // The work has not returned. If it has ended, it has panicked or called runtime.Goexit.
+	exitReturned              // It has returned an error, or a result that the call does not know.
+	exitSucceeded             // It has returned nil.
+)

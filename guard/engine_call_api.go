@@ -8,27 +8,15 @@ import (
 	"time"
 )
 
-// This file has what an operation may ask of a call, beside getting it from [acquire] and handing its work to
-// [call.run]. Each function takes Guard.mu itself.
+// This file has what an operation may ask of a call during and after its work. The operation gets the call from
+// [acquire] and hands its work to [call.run], or has [runUnder] do both for several names. Each function takes the
+// mutexes that it needs.
 
-// finishWithoutResult is [call.finish] for work that ran outside [call.run], so that its result is unknown.
-func (c *call) finishWithoutResult() error {
-	c.exit = exitReturned
-	err := c.finish(nil)
-	c.propagateTroubles()
-	return err
-}
-
-// outlastedWork is called when the user's function has returned err, and ends the limit of MaxHold. It
-// reports whether the lease still stands and Shutdown has not cut the work short.
-func (c *call) outlastedWork(err error) bool {
-	if c.limit != nil {
-		c.limit.Stop()
-	}
-	valid := c.term.Valid()
+// currentLease returns c's lease as of its last renewal.
+func (c *call) currentLease() Lease {
 	c.guard.mu.Lock()
 	defer c.guard.mu.Unlock()
-	return valid && (c.aborted == nil || err == nil)
+	return c.lease
 }
 
 // lostError says why c's lease is over.
@@ -39,19 +27,7 @@ func (c *call) lostError() error {
 	return fmt.Errorf("%w: %q was released", ErrLost, c.name)
 }
 
-func (c *call) currentLease() Lease {
-	c.guard.mu.Lock()
-	defer c.guard.mu.Unlock()
-	return c.lease
-}
-
-// undo gives l back in the background. If l has no token, it abandons the owner.
-func (c *call) undo(l Lease) {
-	c.guard.mu.Lock()
-	defer c.guard.mu.Unlock()
-	c.guard.undoLocked(l, time.Now())
-}
-
+// setCoolDown keeps c's name taken for d after the work.
 func (c *call) setCoolDown(d *coolDown) {
 	c.guard.mu.Lock()
 	defer c.guard.mu.Unlock()
@@ -66,6 +42,33 @@ func (c *call) cancelCoolDown() {
 	c.coolDown, c.lease.TTL = nil, max(c.lease.TTL, c.coolDown.length)
 }
 
+// outlastedWork is called when the user's function has returned err, and ends the limit of MaxHold. It
+// reports whether the lease still stands and Shutdown has not cut the work short.
+func (c *call) outlastedWork(err error) bool {
+	if c.limit != nil {
+		c.limit.Stop()
+	}
+	valid := c.term.Valid()
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	return valid && (c.aborted == nil || err == nil)
+}
+
+// finishWithoutResult is [call.finish] for work that ran outside [call.run], so that its result is unknown.
+func (c *call) finishWithoutResult() error {
+	c.exit = exitReturned
+	err := c.finish(nil)
+	c.propagateTroubles()
+	return err
+}
+
+// undo releases l in the background. If l has no token, it abandons the owner, see [core.undoLocked].
+func (c *call) undo(l Lease) {
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	c.guard.undoLocked(l, time.Now())
+}
+
 // writes is the state of a call that has loaded or saved a value. Guard.mu protects it.
 type writes struct {
 	last        Version
@@ -74,19 +77,19 @@ type writes struct {
 	loaded, record bool // The value was read, and is the record of a job or of OncePer.
 }
 
-// valueRead returns whether noteValue was called, and with what.
-func (c *call) valueRead() (loaded, record bool) {
-	c.guard.mu.Lock()
-	defer c.guard.mu.Unlock()
-	return c.writes != nil && c.writes.loaded, c.writes != nil && c.writes.record
-}
-
 // noteValue stores that c's holder has read the saved value, and whether that is a record of runs.
 func (c *call) noteValue(record bool) {
 	c.guard.mu.Lock()
 	defer c.guard.mu.Unlock()
 	c.writes = cmp.Or(c.writes, &writes{})
 	c.writes.loaded, c.writes.record = true, record
+}
+
+// valueRead returns whether noteValue was called, and with what.
+func (c *call) valueRead() (loaded, record bool) {
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	return c.writes != nil && c.writes.loaded, c.writes != nil && c.writes.record
 }
 
 // beginWrite returns a version above both the given one and all that c has used.
@@ -106,7 +109,7 @@ func (c *call) beginWrite(above Version) (Version, error) {
 	return w.last, nil
 }
 
-// endWrite notes an answer, and reports whether the stored version is one of c's.
+// endWrite records that the store has answered a write, and reports whether the stored version is one of c's.
 func (c *call) endWrite(stored Version) bool {
 	c.guard.mu.Lock()
 	defer c.guard.mu.Unlock()
@@ -114,8 +117,8 @@ func (c *call) endWrite(stored Version) bool {
 	return stored.Compare(c.writes.last) <= 0
 }
 
-// noteInner tells the work that ctx belongs to how a request about n has ended. The operation is empty
-// for the lock itself.
+// noteInner records in the work that ctx belongs to how a request about n has ended. The operation is empty for the
+// lock itself.
 func (n Name) noteInner(ctx context.Context, operation string, began time.Time, err error) {
 	switch c, key := enclosing(ctx), n.guard.keyOf(operation, n.name); {
 	case err == nil:

@@ -12,7 +12,8 @@ import (
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
-// This file is a call as a context: that of its work, and that of its release.
+// This file lets a call serve as the context of its work and of its release, which saves allocating either. It also
+// finds the call to which a context belongs.
 
 // work is a call as the context of its work.
 type work call
@@ -50,9 +51,9 @@ func (c *call) withGrant(ctx context.Context) context.Context {
 	return fence.NewContext(ctx, fence.Grant{Name: c.name, Token: c.token(), Owner: c.owner}, c.onStaleToken)
 }
 
-// onStaleToken is told that a storage refused the token, since it has seen a higher one.
-// That is what tokens are for. But if the store's clock was set back, it would go on
-// until the clock has caught up: so the next grant is asked to be above.
+// onStaleToken is called when a database has refused c's token, because it has seen a higher one. Usually a later
+// holder has written there. But if the store's clock was set back, every holder would be refused until that clock has
+// caught up, so the next request asks for a token above the database's.
 func (c *call) onStaleToken(err *fence.StaleError) {
 	c.guard.raiseFloor(c.name, err)
 	worker := c
@@ -63,30 +64,7 @@ func (c *call) onStaleToken(err *fence.StaleError) {
 	c.reportStale(err)
 }
 
-// isUnderLostLease reports whether c, or any call whose work c is inside, has lost its lease.
-func (c *call) isUnderLostLease() bool {
-	for ; c != nil; c = c.outer {
-		if c.hasLostLease() {
-			return true
-		}
-	}
-	return false
-}
-
-// hasLostLease reports whether c's lease, or another of its group, was lost during the work. It takes Guard.mu itself.
-func (c *call) hasLostLease() bool {
-	if c.name == tracked {
-		return false
-	}
-	c.term.Valid() // This records a loss whose timer has not fired yet.
-	if group := c.plan.group; group != nil {
-		return group.lost.Err() != nil
-	}
-	c.guard.mu.Lock()
-	defer c.guard.mu.Unlock()
-	return c.lost != nil
-}
-
+// callKey is the context key of the innermost call.
 type callKey struct{ scope.Key }
 
 // enclosing returns the innermost call whose work ctx belongs to, or nil.
@@ -95,7 +73,8 @@ func enclosing(ctx context.Context) *call {
 	return c
 }
 
-// callOf returns the call for name that ctx is the work of, or nil, and whether it still has its lease.
+// callOf returns the call for name whose work ctx belongs to, or nil, and whether it still has its lease. It takes
+// Guard.mu itself.
 func callOf(ctx context.Context, g *core, name string) (found *call, live bool) {
 	for g != nil && !live {
 		c := enclosing(ctx)
@@ -114,6 +93,7 @@ func callOf(ctx context.Context, g *core, name string) (found *call, live bool) 
 	return found, live
 }
 
+// originKey is the context key of the call that [originOf] returns.
 type originKey struct{}
 
 // originOf returns the call from whose work ctx was detached, or nil.
@@ -122,8 +102,8 @@ func originOf(ctx context.Context) *call {
 	return c
 }
 
-// values is the parent context of the requests after c's work, which do not end with the caller's. Once
-// the call has returned, that context may be in use for something else.
+// values returns the parent context of the requests after c's work, which do not end with the caller's context. Once
+// the call has returned they get none of its values either, since the caller may reuse it for something else.
 func (c *call) values() context.Context {
 	if c.asyncRelease {
 		return untraced.Background
@@ -133,8 +113,6 @@ func (c *call) values() context.Context {
 
 // releasing is a call as the context of its first release. It behaves like one of context.WithDeadline.
 type releasing call
-
-var closedChannel = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
 
 func (r *releasing) Deadline() (time.Time, bool) { return r.flight.deadline, true }
 func (r *releasing) String() string              { return fmt.Sprintf("release of %q", r.name) }
@@ -165,6 +143,9 @@ func (r *releasing) Err() error {
 	}
 	return context.Canceled
 }
+
+// closedChannel is the Done channel of a release that has ended before anybody asked for one.
+var closedChannel = func() chan struct{} { c := make(chan struct{}); close(c); return c }()
 
 // listenForWaiters returns ctx as the context of a release whose store may report waiters to c.
 func (c *call) listenForWaiters(ctx context.Context) context.Context {

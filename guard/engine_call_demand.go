@@ -26,9 +26,6 @@ type demand struct {
 	attempts int32         // This many requests were sent for the call.
 }
 
-// queues reports whether d takes a position in the store's queue.
-func (d *demand) queues() bool { return d.wait != 0 && !d.atOnce }
-
 // request returns what d asks the store for. Guard.mu is held.
 func (d *demand) request(owner string) Request {
 	g := d.guard
@@ -46,6 +43,24 @@ func (d *demand) request(owner string) Request {
 	}
 }
 
+// trace returns Request.Trace for d.
+func (d *demand) trace() string {
+	if d.plan.tagged {
+		return traceTag + cmp.Or(strings.TrimPrefix(traceOf(d.ctx), "00-"), "--")
+	}
+	return traceOf(d.ctx)
+}
+
+// queues reports whether d takes a position in the store's queue.
+func (d *demand) queues() bool { return d.wait != 0 && !d.atOnce }
+
+// mayKeep reports whether d's options allow that its lease outlasts its work.
+func (d *demand) mayKeep() bool {
+	p := &d.guard.policy
+	servesOneCall := p.fair || p.permits > 0 || d.plan.ownLease
+	return p.keep > 0 && !servesOneCall
+}
+
 // wants reports whether r asks for what d needs. Label and trace may differ: they
 // only say who asked first. A leader needs its own label, since followers find it by that.
 func (d *demand) wants(r Request) bool {
@@ -59,19 +74,34 @@ func (d *demand) wants(r Request) bool {
 	return sameKind && keepSuits && labelSuits
 }
 
-// trace returns Request.Trace for d.
-func (d *demand) trace() string {
-	if d.plan.tagged {
-		return traceTag + cmp.Or(strings.TrimPrefix(traceOf(d.ctx), "00-"), "--")
+// storeTimeout returns how long the store may take to answer, counted from d.began.
+func (d *demand) storeTimeout() time.Duration {
+	if d.wait == 0 {
+		return max(tryLimit, d.plan.outage)
 	}
-	return traceOf(d.ctx)
+	return d.wait
 }
 
-// mayKeep reports whether d's options allow that its lease outlasts its work.
-func (d *demand) mayKeep() bool {
-	p := &d.guard.policy
-	servesOneCall := p.fair || p.permits > 0 || d.plan.ownLease
-	return p.keep > 0 && !servesOneCall
+// attemptTimeout returns how long a request may go unanswered before it is sent again. A plan's own limit grows with
+// the store's latency and with the time already spent, since one request may take several round trips.
+func (d *demand) attemptTimeout() time.Duration {
+	if d.plan.attemptTimeout == 0 {
+		return requestTimeout
+	}
+	return d.guard.health.Limit(min(d.plan.attemptTimeout+time.Since(d.began), requestTimeout))
+}
+
+// givesUpAfter reports whether d goes without the lease after a refusal or an outage.
+func (d *demand) givesUpAfter(answer error) bool {
+	waitsForStore := d.plan.outage > 0 && !errors.Is(answer, ErrHeld)
+	waits := d.wait != 0 || waitsForStore
+	return !waits || d.settledBy(answer)
+}
+
+// settledBy reports whether answer shows a cool-down that is all that the caller needs.
+func (d *demand) settledBy(answer error) bool {
+	held, ok := errors.AsType[*HeldError](answer)
+	return ok && d.plan.settles != nil && d.plan.settles(held.State)
 }
 
 // waitForKeeper gives a short wait to a call that has none, if a kept lease has refused it. The holder
@@ -91,34 +121,14 @@ func (d *demand) exceedsMaxWaiters(ahead int) bool {
 	return most > 0 && ahead >= most
 }
 
-// storeTimeout is how long the store may take to answer, counted from d.began.
-func (d *demand) storeTimeout() time.Duration {
-	if d.wait == 0 {
-		return max(tryLimit, d.plan.outage)
+// workDeadline returns the time by which d's work must be done. If it returns false, d is never passed over, and its
+// turn says nothing about other calls.
+func (d *demand) workDeadline() (time.Time, bool) {
+	if !d.plan.expendable || !d.queues() || d.guard.policy.fair {
+		return time.Time{}, false
 	}
-	return d.wait
-}
-
-// attemptTimeout returns how long a request may go unanswered before it is sent again. A limit from plan.attemptTimeout grows
-// with the store's latency and with the time already spent, since one request may take several round trips.
-func (d *demand) attemptTimeout() time.Duration {
-	if d.plan.attemptTimeout == 0 {
-		return requestTimeout
-	}
-	return d.guard.health.Limit(min(d.plan.attemptTimeout+time.Since(d.began), requestTimeout))
-}
-
-// givesUpAfter reports whether d goes without the lease after a refusal or an outage.
-func (d *demand) givesUpAfter(answer error) bool {
-	waitsForStore := d.plan.outage > 0 && !errors.Is(answer, ErrHeld)
-	waits := d.wait != 0 || waitsForStore
-	return !waits || d.settledBy(answer)
-}
-
-// settledBy reports whether answer shows a cool-down that is all that the caller needs.
-func (d *demand) settledBy(answer error) bool {
-	held, ok := errors.AsType[*HeldError](answer)
-	return ok && d.plan.settles != nil && d.plan.settles(held.State)
+	deadline, limited := d.ctx.Deadline()
+	return deadline, limited && !runs.IsJobLock(d.ctx, d.name)
 }
 
 // errorFor turns an answer of the store into an error of d, with the time that d has spent.
@@ -141,13 +151,3 @@ func (d *demand) heldBy(holder State) *HeldError {
 
 // closedError returns the error of a call whose wait Close or Shutdown has ended.
 func (d *demand) closedError() error { return &endedError{d.name, []error{ErrClosed}} }
-
-// workDeadline returns the time by which d's work must be done. If it returns false, d is never passed over, and its
-// turn says nothing about other calls.
-func (d *demand) workDeadline() (time.Time, bool) {
-	if !d.plan.expendable || !d.queues() || d.guard.policy.fair {
-		return time.Time{}, false
-	}
-	deadline, limited := d.ctx.Deadline()
-	return deadline, limited && !runs.IsJobLock(d.ctx, d.name)
-}

@@ -155,7 +155,7 @@ func (c *call) ask(asked renew.Moment) (err error) {
 	return nil
 }
 
-// run calls fn under c's lease and gives the lease back, also during a panic or Goexit.
+// run calls fn under c's lease and releases it, also during a panic or Goexit.
 func (c *call) run(fn func(context.Context) error) (err error) {
 	defer func() { err = c.finish(err) }()
 	err = fn((*work)(c))
@@ -163,10 +163,10 @@ func (c *call) run(fn func(context.Context) error) (err error) {
 	return err
 }
 
-// finish gives the lease back after the work has ended, with workErr if it returned. It returns the
+// finish releases, hands off or keeps the lease after the work has ended, with workErr if it returned. It returns the
 // error of the call.
 func (c *call) finish(workErr error) (err error) {
-	defer c.leave() // Close must not return before the observers have heard of the end.
+	defer c.leave() // Close must not return before the observers are notified of the end.
 	if c.limit != nil {
 		c.limit.Stop()
 	}
@@ -183,8 +183,8 @@ func (c *call) finish(workErr error) (err error) {
 	return err
 }
 
-// releaseAlone ends c's work, releases the lease and leaves the name. It does nothing if the lease may
-// have another [leaseAction] than a release that c waits for.
+// releaseAlone ends c's work, releases the lease and leaves the name. It does nothing and returns false unless the only
+// possible [leaseAction] is a release that c waits for. stood says whether the lease has lasted until now.
 func (c *call) releaseAlone(now time.Time, stood bool) (alone bool, err error) {
 	g, p := c.guard, &c.guard.policy
 	g.mu.Lock()

@@ -11,16 +11,16 @@ import (
 
 // group is several calls that guard one piece of work.
 type group struct {
-	calls  map[string]*call // by name; set before the work begins
-	last   *call            // The work has its context; set before the work begins.
-	cancel func(error)      // ends the work when one of the leases is lost
+	calls  map[string]*call // It has the calls by name, and is complete before the work begins.
+	last   *call            // The work runs with this call's context. It is nil until the work begins.
+	cancel func(error)      // It ends the work when one of the leases is lost
 
 	lost context.Context // It is [nest.lost] for any of the leases.
 	lose context.CancelCauseFunc
 }
 
-// maxNested is how many calls observers see one inside the other. Further ones are siblings, since
-// each lookup in a context passes all that it is nested in.
+// maxNested is how many calls of a group the observers see nested in each other. Further ones are siblings, since each
+// lookup in a context walks through all its parents.
 const maxNested = 64
 
 // runUnder acquires the names in their order, runs fn under all of them, and releases them.
@@ -59,6 +59,7 @@ func runUnder(ctx context.Context, names []Name, fn func(context.Context) error)
 	return true, err
 }
 
+// fencedBy adds the tokens of calls to ctx, so that a fence checks all of them.
 func fencedBy(ctx context.Context, calls []*call) context.Context {
 	var names []string
 	for _, c := range calls {

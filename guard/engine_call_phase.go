@@ -1,14 +1,13 @@
 package guard
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
-// This file lists the phases of a call and the moves between them. It also makes the moves by which a call
-// gets a lease, works under it or loses it. Guard.mu is held throughout.
+// This file lists the phases of a call and the moves between them. It also makes the moves by which a call gets a
+// lease, begins its work and ends it. Guard.mu is held throughout.
 
 // phase is how far a call has come. Other goroutines change it, so even the caller needs Guard.mu to read it.
 type phase int8
@@ -19,7 +18,7 @@ const (
 	phaseAsking                  // Its first request is not settled. It is in core.alone, or is acquisition.opener.
 	phaseQueued                  // It has a position in its queue.
 	phasePassedOver              // It has lost its position in an overloaded queue, and waits for its limit.
-	phaseRefused                 // It ends without its work, and has nothing to give back.
+	phaseRefused                 // It ends without its work, and has nothing to release.
 	phaseGranted                 // Its lease is being renewed, but its goroutine has not begun the work.
 	phaseForfeited               // Its lease was lost or given up before the work could begin.
 	phaseWorking                 // Its work may run, and a loss of the lease would cancel it.
@@ -27,6 +26,12 @@ const (
 	phaseTracked                 // It is running work without a lock, see [Guard.Track].
 	phaseDone                    // Its work has ended or will never run. Any lease is handed off, kept or released.
 )
+
+// seeks reports whether the call waits for a lease, from its first request or from its queue.
+func (p phase) seeks() bool { return p == phaseAsking || p == phaseQueued }
+
+// holds reports whether the call has a lease that it has neither lost nor begun to release.
+func (p phase) holds() bool { return p == phaseGranted || p == phaseWorking }
 
 // move is a change of phase.
 type move struct{ from, to phase }
@@ -86,11 +91,14 @@ func (c *call) moveTo(next phase) {
 	c.phase = next
 }
 
-// seeks reports whether the call waits for a lease, from its first request or from its queue.
-func (p phase) seeks() bool { return p == phaseAsking || p == phaseQueued }
-
-// holds reports whether the call has a lease that it has neither lost nor begun to give back.
-func (p phase) holds() bool { return p == phaseGranted || p == phaseWorking }
+// accept makes c the first holder of a new grant.
+func (c *call) accept(l *Lease) {
+	c.guard.reachFloor(c.name, l.Token)
+	c.lease, c.handOffs, c.firstToken = *l, 0, l.Token
+	if l.Places > 0 {
+		c.firstToken = 0 // Shared holders have no order, and so no token.
+	}
+}
 
 // hold starts to renew c's lease, which lasts for t.
 func (c *call) hold(t renew.Term, now renew.Moment) {
@@ -117,56 +125,4 @@ func (c *call) end(now time.Time) {
 	c.ended = now.Sub(c.began)
 	c.finishBlocking()
 	c.cancel(nil)
-}
-
-// loseLocked records that c has lost its lease. It cancels the work if that has begun, and lets the next call ask
-// for the name.
-func (c *call) loseLocked(reason string, err error) {
-	if c.phase == phaseGranted {
-		c.moveTo(phaseForfeited)
-	} else {
-		c.moveTo(phaseLost)
-		c.lost = cmp.Or(c.aborted, &LostError{Name: c.name, Token: c.token(), Reason: reason, Err: err})
-		c.interruptWork()
-	}
-	q := c.ensureQueue()
-	if q.holder == c {
-		q.serveNext()
-	}
-}
-
-// interruptWork cancels all work under c's lease, with c.lost as the cause.
-func (c *call) interruptWork() {
-	c.noteTrouble(c.lost) // The work around it may give up before this call returns.
-	if n := c.nest.Load(); n != nil {
-		n.lose(c.lost)
-	}
-	c.cancel(c.lost)
-	if group := c.plan.group; group != nil {
-		group.cancel(c.lost)
-		group.lose(c.lost)
-	}
-	if c.observed != nil {
-		c.observed.lost = time.Since(c.began)
-	}
-}
-
-// discardLease releases in the background a lease under which c's work will not begin.
-func (c *call) discardLease() {
-	c.term.Drop() // Nothing of this lease may touch the next one.
-	if c.phase == phaseGranted {
-		c.loseLocked(LostGone, nil)
-	}
-	c.guard.undoLocked(c.lease, time.Now())
-	c.lease = Lease{}
-	c.moveTo(phaseEntering)
-}
-
-// accept makes c the first holder of a new grant. Guard.mu is held.
-func (c *call) accept(l *Lease) {
-	c.guard.reachFloor(c.name, l.Token)
-	c.lease, c.handOffs, c.firstToken = *l, 0, l.Token
-	if l.Places > 0 {
-		c.firstToken = 0 // Shared holders have no order, and so no token.
-	}
 }

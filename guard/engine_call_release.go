@@ -5,18 +5,17 @@ import (
 	"context"
 	"errors"
 	"runtime"
-	"slices"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
-// This file ends a lease that the fast path has not: it hands it off, keeps it or releases it. It also decides
-// whether a lease that its release did not find was lost during the work.
+// This file ends a lease for which the fast path is not enough, from top to bottom. The call chooses a [leaseAction],
+// hands the lease off, keeps it or releases it, repeats a release that has failed, and works out its own error. The
+// first request of a release is [call.release].
 
-const defaultReleaseLimit = 2 * time.Second // without ReleaseWithin
-
-// endLease carries out the action for a lease whose work has ended now, if [call.releaseAlone] has not.
+// endLease carries out the action for a lease whose work has ended now, if [call.releaseAlone] has not, and returns the
+// error of the call. It takes Guard.mu itself.
 func (c *call) endLease(workErr error, now time.Time, stood, renewed bool) error {
 	g := c.guard
 	g.mu.Lock()
@@ -26,7 +25,7 @@ func (c *call) endLease(workErr error, now time.Time, stood, renewed bool) error
 	}
 	cutByShutdown := c.aborted != nil && (c.exit != exitSucceeded || c.plan.caches)
 	found := (!stood || cutByShutdown) && c.phase == phaseWorking
-	if found { // The renewer was about to say so, or Shutdown has cancelled the work.
+	if found { // The renewer has not reported the loss yet, or Shutdown has cancelled the work.
 		c.loseLocked(LostDeadline, nil)
 	}
 	c.end(now)
@@ -55,7 +54,7 @@ func (c *call) endLease(workErr error, now time.Time, stood, renewed bool) error
 			lease := lease // Only this copy escapes to the heap.
 			g.backgroundLocked(func() { _ = c.conclude(workErr, &lease, c.keepOrRelease(&lease, now, f == actionRenewToKeep)) })
 			g.mu.Unlock()
-			runtime.Gosched() // the release goes out first, also on the only processor
+			runtime.Gosched() // This lets the release go out first, even with a single processor.
 			return workErr
 		}
 		g.mu.Unlock()
@@ -70,6 +69,18 @@ func (c *call) endLease(workErr error, now time.Time, stood, renewed bool) error
 	return c.result(workErr, c.lost, nil)
 }
 
+// applyMinHold turns what is left of MinHold into the cool-down of c's release. Guard.mu is held.
+func (c *call) applyMinHold() {
+	if c.plan.settles != nil {
+		return
+	}
+	// The release rounds down to whole milliseconds, which must not shorten the minimum.
+	const roundUp = time.Millisecond - time.Nanosecond
+	if until := c.began.Add(c.waited + c.guard.policy.minHold); time.Now().Before(until) {
+		c.coolDown = &coolDown{from: renew.Now(), length: time.Until(until) + roundUp}
+	}
+}
+
 // leaseFacts gathers the facts about c's lease. Guard.mu is held.
 func (c *call) leaseFacts(renewed bool) leaseFacts {
 	q, next := c.queue, c.queue.first()
@@ -82,7 +93,18 @@ func (c *call) leaseFacts(renewed bool) leaseFacts {
 	}
 }
 
-// keepOrRelease keeps or releases the lease, and then lets the next call of the queue ask.
+// canHandOffTo reports whether the options of both calls allow next to use c's lease. Guard.mu is held.
+func (c *call) canHandOffTo(next *call) bool {
+	a, b := &c.guard.policy, &next.guard.policy
+	return a.ttl == b.ttl && a.label == b.label && !a.fair && !b.fair && !c.lease.Fair && a.permits+b.permits == 0 &&
+		!next.plan.ownLease && (c.queue.kept == nil || next.mayKeep())
+}
+
+// errExited is the result of a release that has not returned, so that it is repeated in the background.
+var errExited = errors.New("guard: the release called runtime.Goexit")
+
+// keepOrRelease tries to keep the lease if toKeep is set. Otherwise, or if that fails, it releases the lease and lets
+// the next call of the queue ask. It takes Guard.mu itself.
 func (c *call) keepOrRelease(l *Lease, now time.Time, toKeep bool) (err error) {
 	g, kept, handedOn := c.guard, false, false
 	g.mu.Lock()
@@ -107,7 +129,73 @@ func (c *call) keepOrRelease(l *Lease, now time.Time, toKeep bool) (err error) {
 	return c.release(l, now, time.Now())
 }
 
-var errExited = errors.New("guard: the release called runtime.Goexit")
+// renewToKeep renews the lease of c, whose work is done, instead of releasing it. kept means that the store has
+// confirmed this and no other process wants the name. handedOn means that the next call of the queue has the lease
+// already. It asks for at most KeptTTL, since a process may die while it keeps a name. The renewer asks for the full
+// TTL if later work takes longer.
+//
+// An answer may come so late that others have had the name meanwhile. The lease is not kept then, since the first third
+// of its new term is over. Guard.mu is held, except during the request.
+func (c *call) renewToKeep(lease Lease, now time.Time) (kept, handedOn bool) {
+	g, q := c.guard, c.queue
+	ctx, cancel := context.WithTimeout(c.values(), c.answerWithin(&lease, now, time.Now()))
+	defer cancel()
+	lease.TTL, lease.Token = min(lease.TTL, KeptTTL), c.token()+KeptTokens
+	asked := renew.Now()
+	var err error
+	g.unlocked(func() { lease, err = g.store.Renew(ctx, lease) })
+	if err != nil || lease.Waiters || g.idle != nil || q.holder != c {
+		return false, false
+	}
+	lease.TTL = c.lease.TTL // The next renewal asks for the full TTL again.
+	c.lease = lease
+	g.noteStreak(q.name, streak{lease.Token, keepFrom})
+	q.keepFor(renew.Term{Asked: asked, Until: lease.Until}, lease.Wanted)
+	switch f, _ := c.leaseFacts(false).action(); f {
+	case actionHandOff:
+		q.handOff(c, q.first(), q.kept.term)
+		return true, true
+	case actionKeepIdle:
+		q.keepIdle(c)
+		return true, false
+	}
+	return false, false
+}
+
+// defaultReleaseLimit applies without the option ReleaseWithin.
+const defaultReleaseLimit = 2 * time.Second
+
+// releaseLimit returns how long a call may spend on releasing l after its work, which ended at began. Nobody waits for
+// long beyond the end of the lease.
+func (c *call) releaseLimit(l *Lease, began time.Time) time.Duration {
+	return min(cmp.Or(c.guard.policy.releaseWithin, defaultReleaseLimit), max(l.Until.Sub(began), defaultReleaseLimit))
+}
+
+// answerWithin returns how long a single attempt of that release may take: a quarter of the limit, at least half a
+// second, and more on a slow link. In a burst it gets all the remaining time, since a copy would only be queued.
+func (c *call) answerWithin(l *Lease, began, now time.Time) time.Duration {
+	within := c.releaseLimit(l, began)
+	left := within - now.Sub(began)
+	if c.guard.releasing.Full() {
+		return left
+	}
+	return min(c.guard.health.Limit(max(within, defaultReleaseLimit)/4), left)
+}
+
+// releaseAgain repeats a release that has failed with err. It also returns when the last copy was sent. Guard.mu is not
+// held.
+func (c *call) releaseAgain(l *Lease, began time.Time, err error) (sent time.Time, _ error) {
+	for pause := 5 * time.Millisecond; !released(err) && c.answerWithin(l, began, time.Now()) > pause; pause *= 2 {
+		time.Sleep(pause)
+		sent = time.Now()
+		ctx, cancel := context.WithTimeout(c.listenForWaiters(c.values()), c.answerWithin(l, began, sent))
+		err = c.guard.store.Release(ctx, l.withCoolDownLeft(began))
+		if cancel(); errors.Is(err, ErrLost) && !forced(err) {
+			return sent, errors.Join(errRepeated, err)
+		}
+	}
+	return sent, err
+}
 
 // conclude returns the error of a call whose release of l has ended with err.
 func (c *call) conclude(workErr error, l *Lease, err error) error {
@@ -126,38 +214,7 @@ func (c *call) judgeRelease(l *Lease, err error) (*LostError, error) {
 	return nil, err
 }
 
-// releaseLimit is how long a call may spend on giving l back after its work, which ended at began.
-// Nobody waits for long beyond the end of the lease.
-func (c *call) releaseLimit(l *Lease, began time.Time) time.Duration {
-	return min(cmp.Or(c.guard.policy.releaseWithin, defaultReleaseLimit), max(l.Until.Sub(began), defaultReleaseLimit))
-}
-
-// answerWithin is how long one request of those may take: a quarter of the limit or half a second,
-// unless the link is slower. In a burst it gets all the time, since a copy would only be queued.
-func (c *call) answerWithin(l *Lease, began, now time.Time) time.Duration {
-	within := c.releaseLimit(l, began)
-	left := within - now.Sub(began)
-	if c.guard.releasing.Full() {
-		return left
-	}
-	return min(c.guard.health.Limit(max(within, defaultReleaseLimit)/4), left)
-}
-
-// releaseAgain repeats a release that has failed with err. It also returns when the last copy was sent.
-func (c *call) releaseAgain(l *Lease, began time.Time, err error) (sent time.Time, _ error) {
-	for pause := 5 * time.Millisecond; !released(err) && c.answerWithin(l, began, time.Now()) > pause; pause *= 2 {
-		time.Sleep(pause)
-		sent = time.Now()
-		ctx, cancel := context.WithTimeout(c.listenForWaiters(c.values()), c.answerWithin(l, began, sent))
-		err = c.guard.store.Release(ctx, l.withCoolDownLeft(began))
-		if cancel(); errors.Is(err, ErrLost) && !forced(err) {
-			return sent, errors.Join(errRepeated, err)
-		}
-	}
-	return sent, err
-}
-
-// result tells the observers how the call ended, and returns the error of the call.
+// result reports to the observers how the call has ended, and returns the error of the call.
 func (c *call) result(workErr error, lost *LostError, releaseErr error) error {
 	c.reportEnd(lost, releaseErr)
 	switch {
@@ -167,104 +224,4 @@ func (c *call) result(workErr error, lost *LostError, releaseErr error) error {
 		return lost
 	}
 	return errors.Join(workErr, lost)
-}
-
-// canHandOffTo reports whether next can do with a lease that was granted to c. Guard.mu is held.
-func (c *call) canHandOffTo(next *call) bool {
-	a, b := &c.guard.policy, &next.guard.policy
-	return a.ttl == b.ttl && a.label == b.label && !a.fair && !b.fair && !c.lease.Fair && a.permits+b.permits == 0 &&
-		!next.plan.ownLease && (c.queue.kept == nil || next.mayKeep())
-}
-
-// renewToKeep renews the lease of c, whose work is done, in place of releasing it. It reports
-// whether that was confirmed, and nobody else wants the name; and whether the next call of the
-// queue has the lease already. It asks for KeptTTL at most, since a process may die while it
-// keeps a name; the renewer asks for the TTL if work takes longer.
-//
-// An answer may come so late that others have had the name meanwhile. It keeps nothing, since
-// the first third of the new term is over by then. Guard.mu is held, except during the request.
-func (c *call) renewToKeep(lease Lease, now time.Time) (kept, handedOn bool) {
-	g, q := c.guard, c.queue
-	ctx, cancel := context.WithTimeout(c.values(), c.answerWithin(&lease, now, time.Now()))
-	defer cancel()
-	lease.TTL, lease.Token = min(lease.TTL, KeptTTL), c.token()+KeptTokens
-	asked := renew.Now()
-	var err error
-	g.unlocked(func() { lease, err = g.store.Renew(ctx, lease) })
-	if err != nil || lease.Waiters || g.idle != nil || q.holder != c {
-		return false, false
-	}
-	lease.TTL = c.lease.TTL // what the next renewal asks for
-	c.lease = lease
-	g.noteStreak(q.name, streak{lease.Token, keepFrom})
-	q.keepFor(renew.Term{Asked: asked, Until: lease.Until}, lease.Wanted)
-	switch f, _ := c.leaseFacts(false).action(); f {
-	case actionHandOff:
-		q.handOff(c, q.first(), q.kept.term)
-		return true, true
-	case actionKeepIdle:
-		q.keepIdle(c)
-		return true, false
-	}
-	return false, false
-}
-
-// applyMinHold turns what is left of the minimum into the cool-down of c's release.
-// Guard.mu is held.
-func (c *call) applyMinHold() {
-	if c.plan.settles != nil {
-		return
-	}
-	// The release rounds down to whole milliseconds, which must not shorten the minimum.
-	const roundUp = time.Millisecond - time.Nanosecond
-	if until := c.began.Add(c.waited + c.guard.policy.minHold); time.Now().Before(until) {
-		c.coolDown = &coolDown{from: renew.Now(), length: time.Until(until) + roundUp}
-	}
-}
-
-// errRepeated marks the answer to a release whose earlier copy may have ended the lease.
-var errRepeated = errors.New("guard: the release was repeated")
-
-// lostAtRelease returns nil if the lease may have ended only after the work: by an earlier copy of its release, or by
-// running out with no value to leave.
-func (c *call) lostAtRelease(l *Lease, err error) *LostError {
-	lost := &LostError{Name: c.name, Token: c.token(), Reason: LostGone}
-	if known, ok := errors.AsType[*LostError](err); ok {
-		lost.Reason, lost.Err = known.Reason, known.Err
-	}
-	ranOut := l.Value == "" && !time.Now().Before(c.term.Until())
-	if ranOut || errors.Is(err, errRepeated) {
-		overlapped := lost.Reason == LostTaken && c.takenDuringWork(l)
-		if !overlapped {
-			return nil
-		}
-	}
-	c.report(Event{Kind: Lost, Token: lost.Token, Err: lost})
-	return lost
-}
-
-// takenDuringWork reports whether the store shows a later holder that came in before c's work ended. It asks once,
-// within the time limit of the release.
-func (c *call) takenDuringWork(l *Lease) bool {
-	inspector, canInspect := As[Inspector](c.guard.store)
-	ages, statesTolerance := As[interface{ AgeTolerance() time.Duration }](c.guard.store)
-	if !canInspect || !statesTolerance {
-		return false
-	}
-	ended := c.began.Add(c.ended)
-	ctx, cancel := context.WithDeadline(c.values(), ended.Add(c.releaseLimit(l, ended)))
-	defer cancel()
-	var holders []State
-	var tolerance time.Duration
-	callSafely("the store", func() {
-		tolerance = ages.AgeTolerance()
-		holders, _, _ = inspector.Inspect(ctx, c.name) // Without an answer there is no proof.
-	})
-	return slices.ContainsFunc(holders, func(h State) bool {
-		isLaterHolder := h.Token > c.token() && h.Places == 0 && !h.Rests
-		datedByStore := !h.Time.IsZero() // Otherwise the age may depend on the holder's clock.
-		age, _ := h.HeldFor()
-		cameBefore := Until(ended, max(age-tolerance, 0)).After(time.Now()) // Until allows for the drift of the clocks.
-		return isLaterHolder && datedByStore && cameBefore
-	})
 }

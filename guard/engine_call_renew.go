@@ -8,18 +8,10 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
-// This file is a call as the renewer sees it, and the ways in which its lease is lost during the work.
+// This file renews a call's lease when the renewer asks for it. With [call.Lose], these methods make a call a
+// [renew.Holder]. Each takes Guard.mu itself.
 
-// limitHold ends c's lease after d, unless its work ends first.
-func (c *call) limitHold(d time.Duration) {
-	c.limit = time.AfterFunc(d, func() {
-		c.lose(c.term, LostMaxHold, nil)
-		c.term.Drop()
-	})
-}
-
-// Renew asks the store for another term. It makes c a renew.Holder, as do the two
-// methods below it.
+// Renew asks the store for another term. over means that the lease has ended, so that no further attempt can help.
 func (c *call) Renew(ctx context.Context) (t renew.Term, over bool, err error) {
 	g := c.guard
 	g.mu.Lock()
@@ -30,7 +22,7 @@ func (c *call) Renew(ctx context.Context) (t renew.Term, over bool, err error) {
 	if g.stage == expiring {
 		return t, false, ErrClosed
 	}
-	g.enterLocked() // Close waits for the answer
+	g.enterLocked() // Close waits for the answer.
 	defer g.leaveLocked()
 	old, asked := c.lease, renew.Now()
 	if d := c.coolDown; d != nil && d.value == "" {
@@ -42,7 +34,7 @@ func (c *call) Renew(ctx context.Context) (t renew.Term, over bool, err error) {
 		return t, errors.Is(err, ErrLost), err
 	}
 	g.health.Answered(c.name)
-	if c.lease.Owner != old.Owner { // c has another lease by now
+	if c.lease.Owner != old.Owner { // The call has another lease by now.
 		return t, true, ErrLost
 	}
 	if c.phase != phaseDone { // Otherwise the release is reading it.
@@ -53,41 +45,7 @@ func (c *call) Renew(ctx context.Context) (t renew.Term, over bool, err error) {
 	return renew.Term{Asked: asked, Until: l.Until}, false, nil
 }
 
-// Lose is called when the lease is over.
-func (c *call) Lose(term *renew.Lease, err error) {
-	var known *LostError
-	switch {
-	case errors.As(err, &known):
-		c.lose(term, known.Reason, nil)
-	case errors.Is(err, ErrLost):
-		c.lose(term, LostGone, nil)
-	case err == nil:
-		c.lose(term, LostDeadline, c.guard.silenceAdvice(term))
-	default:
-		c.lose(term, LostDeadline, err)
-	}
-}
-
-// lose ends the work's context, and lets the next call of the queue ask for the name.
-func (c *call) lose(term *renew.Lease, reason string, err error) {
-	g := c.guard
-	g.mu.Lock()
-	if !c.phase.holds() || term != c.term { // It may concern a former lease of c.
-		g.mu.Unlock()
-		return
-	}
-	c.loseLocked(reason, err)
-	tell := c.phase == phaseLost && c.observed != nil
-	if tell {
-		c.observed.reporting.Add(1)
-	}
-	g.mu.Unlock()
-	if tell {
-		go c.reportLost() // others lose their leases at the same time, and must not wait for observers
-	}
-}
-
-// Renewed is called after each renewal that left the lease standing.
+// Renewed reports a renewal to the observers. It is called after each that has left the lease standing.
 func (c *call) Renewed(err error) {
 	if c.observed == nil {
 		return

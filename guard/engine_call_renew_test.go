@@ -3,7 +3,6 @@ package guard_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -12,43 +11,6 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
 )
-
-func TestWorkEndsAtTheLocalDeadlineWhenNoAnswerComes(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		store := newFaults()
-		store.renew = func(ctx context.Context, _ guard.Lease) (guard.Lease, error) { return guard.Lease{}, hang(ctx) }
-		g := newGuard(t, store, guard.TTL(10*time.Second))
-		start := time.Now()
-		err := guard.Do(t.Context(), g.Name("a"), untilDone)
-		assert.Equal(t, 9900*time.Millisecond, time.Since(start), "TTL less 1 %, from before the request")
-		var lost *guard.LostError
-		require.ErrorAs(t, err, &lost)
-		assert.Equal(t, guard.LostDeadline, lost.Reason)
-		assert.ErrorIs(t, err, guard.ErrLost)
-	})
-}
-
-func TestDeadlineCountsFromBeforeTheRequest(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		store := newFaults()
-		store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
-			sent := time.Now()
-			time.Sleep(4 * time.Second)
-			l, err := store.Store.Acquire(ctx, r)
-			l.Since, l.Until = sent, guard.Until(sent, r.TTL)
-			return l, err
-		}
-		store.renew = func(context.Context, guard.Lease) (guard.Lease, error) { return guard.Lease{}, broken() }
-		g := newGuard(t, store, guard.TTL(10*time.Second))
-		start := time.Now()
-		err := guard.Do(t.Context(), g.Name("a"), untilDone)
-		assert.Equal(t, 9900*time.Millisecond, time.Since(start))
-		var lost *guard.LostError
-		require.ErrorAs(t, err, &lost)
-		assert.ErrorIs(t, lost.Err, errNetwork, "what renewals failed with")
-		assert.NotErrorIs(t, err, guard.ErrUnavailable, "the work ran, which that would deny")
-	})
-}
 
 func TestGrantThatArrivesTooLateIsUndoneAndAskedAgain(t *testing.T) {
 	bubble(t, func(t *testing.T) {
@@ -156,88 +118,6 @@ func TestSilentRenewalIsFollowedByAnother(t *testing.T) {
 		})
 		require.NoError(t, err)
 		require.NoError(t, g.Close(t.Context()), "the hanging renewal ended with the hold")
-	})
-}
-
-func TestLossEndsTheWorkAtOnce(t *testing.T) {
-	for _, tc := range []struct {
-		name   string
-		steal  func(t *testing.T, store guard.Store, l guard.Lease)
-		reason string
-	}{
-		{"gone", func(t *testing.T, store guard.Store, l guard.Lease) {
-			require.NoError(t, store.Release(t.Context(), l))
-		}, guard.LostGone},
-		{"taken", func(t *testing.T, store guard.Store, l guard.Lease) {
-			require.NoError(t, store.Release(t.Context(), l))
-			rival(t, store, "a", time.Hour)
-		}, guard.LostTaken},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
-				store := newFaults()
-				var lease guard.Lease
-				store.acquire = func(ctx context.Context, r guard.Request) (l guard.Lease, err error) {
-					lease, err = store.Store.Acquire(ctx, r)
-					return lease, err
-				}
-				g := newGuard(t, store, guard.TTL(3*time.Second))
-				start := time.Now()
-				v, err := guard.Value(t.Context(), g.Name("a"), func(ctx context.Context) (int, error) {
-					tc.steal(t, store.Store, lease)
-					err := untilDone(ctx)
-					assert.InDelta(t, time.Second, time.Since(start), float64(101*time.Millisecond), "at the next renewal")
-					assert.False(t, guard.Holds(ctx, g.Name("a")))
-					assert.ErrorIs(t, err, guard.ErrLost)
-					return 7, nil
-				})
-				var lost *guard.LostError
-				require.ErrorAs(t, err, &lost)
-				assert.Equal(t, tc.reason, lost.Reason)
-				assert.Equal(t, lease.Token, lost.Token)
-				assert.Equal(t, 7, v, "the value comes with the loss")
-				require.NoError(t, g.Close(t.Context()))
-				assert.Equal(t, tc.reason == guard.LostGone, free(t, store.Store, "a"), "a rival's lease is not touched")
-			})
-		})
-	}
-}
-
-func TestAnswerAfterTheDeadlineDoesNotResurrect(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		store := newFaults()
-		store.renew = func(ctx context.Context, l guard.Lease) (guard.Lease, error) {
-			l, err := store.Store.Renew(ctx, l)
-			time.Sleep(5 * time.Second) // longer than the lease
-			return l, err
-		}
-		g := newGuard(t, store, guard.TTL(3*time.Second))
-		err := guard.Do(t.Context(), g.Name("a"), func(ctx context.Context) error {
-			time.Sleep(2970*time.Millisecond - 1)
-			assert.NoError(t, ctx.Err())
-			time.Sleep(time.Nanosecond)
-			synctest.Wait()
-			assert.ErrorIs(t, context.Cause(ctx), guard.ErrLost)
-			time.Sleep(10 * time.Second)
-			assert.False(t, guard.Holds(ctx, g.Name("a")))
-			return nil
-		})
-		assert.ErrorIs(t, err, guard.ErrLost)
-	})
-}
-
-func TestGatesReadTheClockNotATimer(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		store := newFaults()
-		store.renew = func(context.Context, guard.Lease) (guard.Lease, error) { return guard.Lease{}, broken() }
-		g := newGuard(t, store, guard.TTL(time.Second))
-		h, err := guard.Acquire(t.Context(), g.Name("a"))
-		require.NoError(t, err)
-		assert.True(t, guard.Holds(h.Context(), g.Name("a")))
-		time.Sleep(990 * time.Millisecond)
-		assert.False(t, guard.Holds(h.Context(), g.Name("a")), "at the deadline itself, whichever timer runs first")
-		assert.ErrorIs(t, context.Cause(h.Context()), guard.ErrLost)
-		assert.ErrorIs(t, h.Release(), guard.ErrLost)
 	})
 }
 

@@ -9,22 +9,23 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 )
 
-// This file reports a call to its observers.
+// This file reports a call to its observers, in the order of its life: the wait, the refusal or grant, the work, and
+// the end. Observers are the user's code, so Guard.mu is never held while they run.
 
-// observation is what a call needs only if it is observed; else it is nil.
+// observation is the state that a call needs only if it has observers.
 type observation struct {
-	lost      time.Duration  // from the beginning until the lease was lost, if it was
-	granted   chan struct{}  // closed once they know that the work begins
-	reporting sync.WaitGroup // events that come before the end
-	inner     chan struct{}  // closed after the end of a call that is nested in this one; may be nil
+	lost      time.Duration  // The lease was lost this long after the call began, if it was.
+	granted   chan struct{}  // It is closed once the grant is reported, or the call is refused.
+	reporting sync.WaitGroup // It counts the events that other goroutines have to report before the end.
+	inner     chan struct{}  // In a group, it is closed after the end of the next inner call. It may be nil.
 
 	// Guard.mu protects these fields while the call waits or works.
 	holder    *HeldError // It is the last one that the call has met.
 	blocker   *Blocker
-	successor string // It is the trace of the call to which the lease was handed on.
+	successor string // It is the trace of the call to which the lease was handed off.
 	blocked   int32  // It counts the calls of this process that the work has kept out.
 	wanted    bool   // Another process has waited. A node of a Redlock may set this even after the call has ended.
-	reported  bool   // The observers have heard of holder.
+	reported  bool   // The observers were notified of holder.
 	stale     bool   // A database has refused the token.
 
 	refused bool // The work will not begin. The caller sets this before it closes granted, and others read it afterwards.
@@ -40,6 +41,7 @@ func (c *call) observe() {
 
 func (c *call) describe() Call { return c.guard.describe(c.name, c.began) }
 
+// report completes e and passes it to the observers.
 func (c *call) report(e Event) {
 	if c.observed == nil {
 		return
@@ -51,7 +53,7 @@ func (c *call) report(e Event) {
 	c.guard.policy.observers.event(c.ctx, e)
 }
 
-// reportsWaits reports whether observers have to hear of the holders that c meets.
+// reportsWaits reports whether the observers are notified of the holders that c waits for.
 func (c *call) reportsWaits() bool { return c.observed != nil && c.wait != 0 }
 
 // noteHolder leaves a holder for c's goroutine to report, and returns whether it is a new one. Guard.mu is held.
@@ -81,6 +83,47 @@ func (c *call) reportWaiting(held *HeldError) {
 	}
 }
 
+// reportRefused reports a call that did not get its lease.
+func (c *call) reportRefused(err error) {
+	if c.observed == nil {
+		return
+	}
+	c.observed.refused = true
+	close(c.observed.granted) // The report of a renewal may be waiting for this.
+	c.observed.reporting.Wait()
+	o := c.outcome(ResultFailed)
+	o.Waited, o.Err = time.Since(c.began), err
+	held := errors.Is(err, ErrHeld)
+	if held && !c.guard.policy.standby {
+		c.guard.countRefused(c)
+	}
+	switch ended := c.ctx.Err(); {
+	case c.settledBy(err), held && c.guard.policy.standby:
+		o.Result, o.Err = ResultNotNeeded, nil
+	case errors.Is(ended, context.Canceled) && errors.Is(err, ended):
+		o.Result = ResultCanceled
+	case errors.Is(err, ErrUnavailable): // It is an outage even if the caller's deadline has ended the wait.
+		o.ErrorType = "unavailable"
+	case ended != nil && errors.Is(err, ended):
+		o.Result, o.ErrorType = ResultTimeout, "timeout"
+	case held && (c.wait == 0 || c.atOnce):
+		o.Result = ResultRefused
+	case held:
+		o.Result, o.ErrorType = ResultTimeout, "timeout"
+	default:
+		o.ErrorType = errorType(err)
+	}
+	c.guard.policy.observers.end(c.ctx, o)
+}
+
+func errorType(err error) string {
+	var typed interface{ ErrorType() string }
+	if errors.As(err, &typed) {
+		return typed.ErrorType()
+	}
+	return "other"
+}
+
 func (c *call) reportGranted() {
 	if c.observed == nil {
 		return
@@ -90,16 +133,12 @@ func (c *call) reportGranted() {
 	c.report(Event{Kind: Granted, Token: c.token(), Blocker: c.observed.blocker})
 }
 
-func (c *call) reportHandOff() {
-	if c.observed != nil {
-		c.report(Event{Kind: HandedOn, Token: c.token(), Successor: c.observed.successor})
+// holderTrace returns the trace by which waiting calls name c as the holder. Guard.mu is held.
+func (c *call) holderTrace() string {
+	if c.phase == phaseDone { // Its context may be in use for another call.
+		return c.lease.Trace
 	}
-}
-
-func (c *call) reportLost() {
-	defer c.observed.reporting.Done()
-	<-c.observed.granted
-	c.report(Event{Kind: Lost, Token: c.lost.Token, Err: c.lost})
+	return c.trace()
 }
 
 func (c *call) reportStale(err *fence.StaleError) {
@@ -112,7 +151,51 @@ func (c *call) reportStale(err *fence.StaleError) {
 	c.report(Event{Kind: Stale, Token: err.Presented, Err: err})
 }
 
-// reportEnd reports how a call ended that had its lease.
+// reportLost runs on a goroutine of its own, which [call.lose] has counted in observation.reporting.
+func (c *call) reportLost() {
+	defer c.observed.reporting.Done()
+	<-c.observed.granted
+	c.report(Event{Kind: Lost, Token: c.lost.Token, Err: c.lost})
+}
+
+// noteWaiters remembers whether c's lease shows waiters at the store, before a renewal replaces it. Guard.mu is held.
+func (c *call) noteWaiters() {
+	if c.observed != nil && c.lease.Waiters {
+		c.observed.wanted = true
+	}
+}
+
+// finishBlocking completes the count of the calls that c has kept out, for [Outcome], at the end of its work. Guard.mu
+// is held.
+func (c *call) finishBlocking() {
+	if c.observed == nil {
+		return
+	}
+	c.noteWaiters()
+	if q := c.queue; q != nil && q.kept != nil && q.kept.wanted {
+		c.observed.wanted = true
+	}
+	if !c.isObservedSharer() {
+		return
+	}
+	c.observed.blocked += c.guard.shared[c.name].refused
+	if q := c.guard.queues[c.name]; q != nil && q.acquisition != nil && errors.Is(q.acquisition.answer, ErrHeld) {
+		c.observed.blocked += int32(q.waiting.Len())
+	}
+	if c.observed.blocked > 0 { // The waiter at the store may have been this process.
+		c.observed.wanted = false
+	}
+}
+
+func (c *call) isObservedSharer() bool { return c.observed != nil && c.guard.policy.permits > 0 }
+
+func (c *call) reportHandOff() {
+	if c.observed != nil {
+		c.report(Event{Kind: HandedOn, Token: c.token(), Successor: c.observed.successor})
+	}
+}
+
+// reportEnd reports the end of a call that has had its lease.
 func (c *call) reportEnd(lost *LostError, releaseErr error) {
 	if c.observed == nil {
 		return
@@ -149,85 +232,6 @@ func (c *call) reportEnd(lost *LostError, releaseErr error) {
 	c.guard.policy.observers.end(c.ctx, o)
 }
 
-// reportRefused reports a call that did not get its lease.
-func (c *call) reportRefused(err error) {
-	if c.observed == nil {
-		return
-	}
-	c.observed.refused = true
-	close(c.observed.granted) // for those who would tell of a renewal
-	c.observed.reporting.Wait()
-	o := c.outcome(ResultFailed)
-	o.Waited, o.Err = time.Since(c.began), err
-	held := errors.Is(err, ErrHeld)
-	if held && !c.guard.policy.standby {
-		c.guard.countRefused(c)
-	}
-	switch ended := c.ctx.Err(); {
-	case c.settledBy(err), held && c.guard.policy.standby:
-		o.Result, o.Err = ResultNotNeeded, nil
-	case errors.Is(ended, context.Canceled) && errors.Is(err, ended):
-		o.Result = ResultCanceled
-	case errors.Is(err, ErrUnavailable): // even if the caller's deadline cut it short
-		o.ErrorType = "unavailable"
-	case ended != nil && errors.Is(err, ended):
-		o.Result, o.ErrorType = ResultTimeout, "timeout"
-	case held && (c.wait == 0 || c.atOnce):
-		o.Result = ResultRefused
-	case held:
-		o.Result, o.ErrorType = ResultTimeout, "timeout"
-	default:
-		o.ErrorType = errorType(err)
-	}
-	c.guard.policy.observers.end(c.ctx, o)
-}
-
 func (c *call) outcome(result string) Outcome {
 	return Outcome{Call: c.describe(), Result: result, Token: c.token(), Attempts: int(c.attempts), Blocker: c.observed.blocker}
-}
-
-func errorType(err error) string {
-	var typed interface{ ErrorType() string }
-	if errors.As(err, &typed) {
-		return typed.ErrorType()
-	}
-	return "other"
-}
-
-func (c *call) isObservedSharer() bool { return c.observed != nil && c.guard.policy.permits > 0 }
-
-// noteWaiters remembers whether c's lease shows waiters at the store, before a renewal replaces it. Guard.mu is held.
-func (c *call) noteWaiters() {
-	if c.observed != nil && c.lease.Waiters {
-		c.observed.wanted = true
-	}
-}
-
-// finishBlocking completes the count of the calls that c has kept out, at the end of its work. Guard.mu is held.
-func (c *call) finishBlocking() {
-	if c.observed == nil {
-		return
-	}
-	c.noteWaiters()
-	if q := c.queue; q != nil && q.kept != nil && q.kept.wanted {
-		c.observed.wanted = true
-	}
-	if !c.isObservedSharer() {
-		return
-	}
-	c.observed.blocked += c.guard.shared[c.name].refused
-	if q := c.guard.queues[c.name]; q != nil && q.acquisition != nil && errors.Is(q.acquisition.answer, ErrHeld) {
-		c.observed.blocked += int32(q.waiting.Len())
-	}
-	if c.observed.blocked > 0 { // The waiter at the store may have been this process.
-		c.observed.wanted = false
-	}
-}
-
-// holderTrace is called while Guard.mu is held.
-func (c *call) holderTrace() string {
-	if c.phase == phaseDone { // Its context may be in use for another call.
-		return c.lease.Trace
-	}
-	return c.trace()
 }

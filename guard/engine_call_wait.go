@@ -95,6 +95,12 @@ func (c *call) await() {
 	}
 }
 
+// needsEachAnswer reports whether the next answer may end c's wait, or show its observers the first holder.
+func (c *call) needsEachAnswer() bool {
+	awaitsHolder := c.reportsWaits() && c.observed.holder == nil
+	return c.wait == 0 || awaitsHolder || c.waiter.isScheduleOver()
+}
+
 // awaitLimit lets a call that was passed over wait for its own limit, and returns the error of that wait. If it returned
 // at once, a caller that retries would add to the overload.
 func (c *call) awaitLimit() error {
@@ -117,10 +123,15 @@ func (c *call) awaitLimit() error {
 	}
 }
 
-// needsEachAnswer reports whether the next answer may end c's wait, or show its observers the first holder.
-func (c *call) needsEachAnswer() bool {
-	awaitsHolder := c.reportsWaits() && c.observed.holder == nil
-	return c.wait == 0 || awaitsHolder || c.waiter.isScheduleOver()
+// discardLease releases in the background a lease under which c's work will not begin.
+func (c *call) discardLease() {
+	c.term.Drop() // Nothing of this lease may touch the next one.
+	if c.phase == phaseGranted {
+		c.loseLocked(LostGone, nil)
+	}
+	c.guard.undoLocked(c.lease, time.Now())
+	c.lease = Lease{}
+	c.moveTo(phaseEntering)
 }
 
 // alarm is the timer of one wait. It is made when it is first needed, and only the caller's goroutine uses it.

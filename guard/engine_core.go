@@ -69,17 +69,17 @@ func newCore(store Store) *core {
 	return c
 }
 
+// unlocked calls f without Guard.mu, which is held before and afterwards, also during a panic or Goexit.
+func (g *core) unlocked(f func()) {
+	g.mu.Unlock()
+	defer g.mu.Lock()
+	f()
+}
+
 // enterLocked counts a call or a request for which Close waits. Guard.mu is held.
 func (g *core) enterLocked() { g.busy++ }
 
-// leave ends a call or goroutine that is counted in busy.
-func (g *core) leave() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.leaveLocked()
-}
-
-// leaveLocked is leave for a caller that holds Guard.mu.
+// leaveLocked ends what [core.enterLocked] has counted, and lets Close return after the last one. Guard.mu is held.
 func (g *core) leaveLocked() {
 	g.busy--
 	closing := g.idle != nil
@@ -88,11 +88,11 @@ func (g *core) leaveLocked() {
 	}
 }
 
-// unlocked calls f without Guard.mu, which is held before and afterwards, also during a panic or Goexit.
-func (g *core) unlocked(f func()) {
-	g.mu.Unlock()
-	defer g.mu.Lock()
-	f()
+// leave is leaveLocked for a caller that does not hold Guard.mu.
+func (g *core) leave() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.leaveLocked()
 }
 
 // backgroundLocked runs f on a goroutine for which Close waits. Guard.mu is held, and busy must be above 0,
@@ -105,10 +105,13 @@ func (g *core) backgroundLocked(f func()) {
 	}()
 }
 
-// addAlone lists c as the only call for its name, until removeAlone or addQueue. Guard.mu is held for all three.
-func (g *core) addAlone(c *call)    { g.alone[c.name] = c }
+// addAlone lists c as the only call for its name. Guard.mu is held.
+func (g *core) addAlone(c *call) { g.alone[c.name] = c }
+
+// removeAlone forgets the name of a call that has needed no queue. Guard.mu is held.
 func (g *core) removeAlone(c *call) { delete(g.alone, c.name) }
 
+// addQueue lists q in place of the call that was alone. Guard.mu is held.
 func (g *core) addQueue(q *queue) {
 	g.queues[q.name] = q
 	delete(g.alone, q.name)
@@ -138,12 +141,13 @@ func (g *core) removeWorking(c *call) {
 	g.removeSharer(c)
 }
 
-// crowdPause is the shortest sleep of a call with a schedule. It is not positive unless there is a crowd.
-// Guard.mu is held.
+// crowdPause returns the shortest sleep of a call with a schedule. It is positive only if more than crowdFrom such
+// calls wait. Guard.mu is held.
 func (g *core) crowdPause() time.Duration {
 	return time.Duration(g.scheduled-crowdFrom) * sleepPerWaiter
 }
 
+// keyOf returns the key under which the work around an operation on name records its [trouble].
 func (g *core) keyOf(operation, name string) innerKey {
 	return innerKey{store: g.identity, operation: operation, name: name}
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 )
 
-// This file has what a core remembers about a name beyond its queue: its shared holders, the floor of its tokens, and
-// its streak of short calls.
+// This file has what a core remembers about a name beyond its queue: its shared holders, the lowest token for its next
+// grant (its floor), and its streak of short calls, which decides whether its lease is kept.
 
 // sharedName has what a queue would know about the holders of a name's permits. No queue tracks
 // those, and the one through which they came may be gone.
@@ -16,7 +16,7 @@ type sharedName struct {
 	refused int32 // It counts the calls that have ended with ErrHeld.
 }
 
-// addSharer is called when c's work begins. Guard.mu is held.
+// addSharer counts c as a shared holder when its work begins, if it has a permit. Guard.mu is held.
 func (g *core) addSharer(c *call) {
 	if c.guard.policy.permits == 0 {
 		return
@@ -32,7 +32,18 @@ func (g *core) addSharer(c *call) {
 	}
 }
 
-// removeSharer is called while Guard.mu is held.
+// countRefused counts a call that has ended with ErrHeld against the shared holders in this process. It takes
+// Guard.mu itself.
+func (g *core) countRefused(c *call) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if name, held := g.shared[c.name]; held {
+		name.refused++
+		g.shared[c.name] = name
+	}
+}
+
+// removeSharer reverses addSharer when c leaves. Guard.mu is held.
 func (g *core) removeSharer(c *call) {
 	if c.guard.policy.permits == 0 {
 		return
@@ -45,20 +56,9 @@ func (g *core) removeSharer(c *call) {
 	}
 }
 
-// countRefused counts a call that has ended with ErrHeld against the shared holders in this process. It takes
-// Guard.mu itself.
-func (g *core) countRefused(c *call) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if name, held := g.shared[c.name]; held {
-		name.refused++
-		g.shared[c.name] = name
-	}
-}
-
 const (
-	maxFloors  = 1024
-	floorAhead = fence.Token(50 * 60 * 1e6) // µs; a store refuses an hour
+	maxFloors  = 1024                       // Beyond this many names, all floors are forgotten.
+	floorAhead = fence.Token(50 * 60 * 1e6) // These are 50 minutes in µs. A store refuses a floor an hour ahead.
 )
 
 // raiseFloor asks the next grant of name to be above what a database has seen. It takes Guard.mu itself.
@@ -82,13 +82,13 @@ func (g *core) reachFloor(name string, granted fence.Token) {
 	}
 }
 
-// streak counts the short calls for a name that no other process came between.
+// streak counts the consecutive short calls for a name, with no holder in another process between them.
 type streak struct {
-	lastToken fence.Token // after the last one
+	lastToken fence.Token // It is the token of the last call's lease.
 	n         int
 }
 
-// countStreak returns how many short calls in a row there were for c's name, with c. Guard.mu is held.
+// countStreak adds c to the streak of its name, and returns the streak's length. Guard.mu is held.
 func (g *core) countStreak(c *call) int {
 	r := g.streaks[c.name]
 	if r.lastToken == c.lease.Token { // The calls of one grant count once.
@@ -101,7 +101,7 @@ func (g *core) countStreak(c *call) int {
 	return r.n + 1
 }
 
-// noteStreak forgets another name if there are too many. Guard.mu is held.
+// noteStreak stores the streak of name, and forgets that of another name if there are too many. Guard.mu is held.
 func (g *core) noteStreak(name string, r streak) {
 	for other := range g.streaks {
 		if len(g.streaks) < maxKept {

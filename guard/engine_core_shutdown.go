@@ -5,15 +5,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/undo"
-	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
-// This file has the stages by which a Guard stops, and words what it leaves behind.
+// This file stops a Guard, for the methods in shutdown.go. A shutdown refuses new work, waits for running work, cancels
+// what is left, and stops renewing. Each function takes Guard.mu itself unless it says otherwise.
+
+// stage says which calls a Guard accepts. It only rises.
+type stage int8
+
+const (
+	serving  stage = iota // It accepts all calls.
+	draining              // It accepts those inside running work.
+	sealed                // It accepts none.
+	expiring              // It does not even renew leases.
+)
 
 // close refuses all calls, and waits for running work.
 func (g *core) close(ctx context.Context) error {
@@ -45,22 +53,6 @@ func (g *core) shutdown(ctx context.Context) error {
 	return errors.Join(fmt.Errorf("guard: shutdown: %w: %s", context.Cause(ctx), strings.Join(notes, "; ")), g.leftError("shutdown"))
 }
 
-func (g *core) isSealed() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.stage >= sealed
-}
-
-// closedFor returns the channel that is closed once calls inside the work of c are refused. c may be nil.
-func (g *core) closedFor(c *call) <-chan struct{} {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.isRunning(c) {
-		return g.refusing
-	}
-	return g.closed
-}
-
 // beginDrain refuses new work, and cancels that which would never end by itself.
 func (g *core) beginDrain() {
 	g.mu.Lock()
@@ -73,28 +65,7 @@ func (g *core) beginDrain() {
 	}
 }
 
-// stage says which calls a Guard accepts. It only rises.
-type stage int8
-
-const (
-	serving  stage = iota // It accepts all calls.
-	draining              // It accepts those inside running work.
-	sealed                // It accepts none.
-	expiring              // It does not even renew leases.
-)
-
-// isRunning reports whether the work of c, or any work around it, is running work of g. c may be nil.
-// Guard.mu is held.
-func (g *core) isRunning(c *call) bool {
-	for ; c != nil; c = c.outer {
-		if c.guard.core == g && c.phase != phaseDone {
-			return true
-		}
-	}
-	return false
-}
-
-// refuseLocked raises the stage, and ends the waits of the calls that it bars.
+// refuseLocked raises the stage, and ends the waits of the calls that the new stage does not accept. Guard.mu is held.
 func (g *core) refuseLocked(s stage) {
 	if g.stage == serving {
 		g.idle = make(chan struct{})
@@ -124,16 +95,6 @@ func (g *core) refuseLocked(s stage) {
 			}
 		}
 	}
-}
-
-// workIsOver reports whether Close or Shutdown has been called, and no work can take another lock.
-func (g *core) workIsOver() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.stage == draining {
-		return len(g.working) == 0
-	}
-	return g.stage >= sealed
 }
 
 // awaitIdle reports whether all calls and releases have ended, at the latest when ctx does.
@@ -184,43 +145,6 @@ func (g *core) stopRenewing() (running workList, pending []string) {
 	return running, append(pending, g.undos.Pending()...)
 }
 
-// listNames quotes the first ten of names, which it sorts.
-func listNames(names []string) string {
-	const most = 10
-	slices.Sort(names)
-	if names = slices.Compact(slices.Clone(names)); len(names) > most {
-		return fmt.Sprintf("%q and %d more", names[:most], len(names)-most)
-	}
-	return fmt.Sprintf("%q", names)
-}
-
-func (g *core) leftError(operation string) error {
-	left := g.undos.Left()
-	if len(left) == 0 {
-		return nil
-	}
-	return fmt.Errorf("guard: %s: %w; these names may stay taken for their TTL: %s", operation, ErrUnavailable, listNames(left))
-}
-
-func (g *core) heldError(ctx context.Context) error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	var held []string
-	for _, c := range g.working {
-		if c.phase == phaseTracked {
-			held = append(held, "\n\t"+c.name)
-			continue
-		}
-		since := time.Since(c.began) - c.waited
-		held = append(held, fmt.Sprintf("\n\t%s held with token %d for %v", c.name, c.token(), since.Round(time.Millisecond)))
-	}
-	if len(held) == 0 {
-		return fmt.Errorf("guard: close: %w: the last answers of the store are on their way", context.Cause(ctx))
-	}
-	slices.Sort(held)
-	return fmt.Errorf("guard: close: %w: %d names still held%s", context.Cause(ctx), len(held), strings.Join(held, ""))
-}
-
 // keepTracking lets Track accept new work during a shutdown, until end is called.
 func (g *core) keepTracking() (end func()) {
 	g.mu.Lock()
@@ -238,64 +162,40 @@ func (g *core) keepTracking() (end func()) {
 	}
 }
 
-// workList is a set of running work.
-type workList struct {
-	locks    []string
-	requests []fmt.Stringer // They are named as late as possible, since a router may reveal a route only at its end.
-	other    bool           // There is tracked work that belongs to no request.
-}
-
-// add puts the work of c on the list. Guard.mu is held.
-func (l *workList) add(c *call) {
-	request := scope.Request(c.ctx)
-	if request != nil {
-		l.requests = append(l.requests, request)
-	}
-	if c.phase != phaseTracked {
-		l.locks = append(l.locks, c.name)
-	} else if request == nil {
-		l.other = true
-	}
-}
-
-func (l *workList) requestNames() (names []string) {
-	for _, request := range l.requests {
-		names = append(names, request.String())
-	}
-	return names
-}
-
-// withOther appends a name for the work that has neither a lock nor a request, if there is any.
-func (l *workList) withOther(names []string) []string {
-	if l.other {
-		return append(names, tracked)
-	}
-	return names
-}
-
-// shutdownReport is what a Shutdown has cut short or left behind.
-type shutdownReport struct {
-	cancelled workList
-	running   workList // This work has ignored the cancellation.
-	pending   []string // The releases of these names are not confirmed.
-	idle      bool     // All calls and releases have ended.
-}
-
-// notes returns nil after a clean shutdown.
-func (r *shutdownReport) notes() (notes []string) {
-	note := func(format string, names []string) {
-		if len(names) > 0 {
-			notes = append(notes, fmt.Sprintf(format, listNames(names)))
+// isRunning reports whether the work of c, or any work around it, is running work of g. c may be nil.
+// Guard.mu is held.
+func (g *core) isRunning(c *call) bool {
+	for ; c != nil; c = c.outer {
+		if c.guard.core == g && c.phase != phaseDone {
+			return true
 		}
 	}
-	note("cancelled the work under %s", r.cancelled.withOther(r.cancelled.locks))
-	note("cancelled work for %s", r.cancelled.requestNames())
-	cancellations := len(notes)
-	note("work goes on under %s, which may stay taken for their TTL", r.running.locks)
-	note("%s have not returned", r.running.withOther(r.running.requestNames()))
-	note("%s are not released yet, and may stay taken for their TTL", r.pending)
-	if unexplained := !r.idle && len(notes) == cancellations; unexplained {
-		notes = append(notes, "the last releases are not confirmed, so their names may stay taken for their TTL")
+	return false
+}
+
+// isSealed reports whether the Guard accepts no call at all.
+func (g *core) isSealed() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.stage >= sealed
+}
+
+// closedFor returns the channel that is closed once calls inside the work of c are refused. c may be nil.
+func (g *core) closedFor(c *call) <-chan struct{} {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.isRunning(c) {
+		return g.refusing
 	}
-	return notes
+	return g.closed
+}
+
+// workIsOver reports whether Close or Shutdown has been called, and no work can take another lock.
+func (g *core) workIsOver() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.stage == draining {
+		return len(g.working) == 0
+	}
+	return g.stage >= sealed
 }

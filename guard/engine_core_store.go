@@ -13,7 +13,8 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
-// This file is the way to the store: it admits and repeats requests, and makes their errors say what they are.
+// This file sends requests to the store. It limits acquisitions, repeats the requests of operations, and normalizes the
+// store's errors and panics.
 
 // admit sends a request for a lease, which was ready at sent. It refuses the request if the store cannot
 // renew the present leases in time, because one more would endanger work that is already running.
@@ -51,10 +52,6 @@ func (g *core) admit(ctx context.Context, r *Request, sent time.Time) (l Lease, 
 	}
 	return l, err
 }
-
-// requestLimiter is a store whose requests consist of many steps, each with its own time limit, as on a Redlock.
-// Starting such a request again before RequestLimit has passed would only throw its progress away.
-type requestLimiter interface{ RequestLimit() time.Duration }
 
 // retryRequest repeats a request about name until it is answered, for 30 s at most. The time limit of
 // an attempt doubles whenever it is reached, so a slow link works and a lost request costs little.
@@ -95,9 +92,13 @@ func (g *core) retryRequest(ctx context.Context, name string, request func(conte
 	return ended(ctx, name, last)
 }
 
-// outage describes the attempts since a time. A single quick failure is returned as it is.
+// requestLimiter is a store whose requests consist of many steps, each with its own time limit, as on a Redlock.
+// Starting such a request again before RequestLimit has passed would only throw its progress away.
+type requestLimiter interface{ RequestLimit() time.Duration }
+
+// outage returns the error of the failed attempts since a time. A single quick failure is returned as it is.
 func (g *core) outage(name string, since time.Time, cause error) error {
-	if earlier, ok := cause.(*outageError); ok { //nolint:errorlint // a wrapped one says more
+	if earlier, ok := cause.(*outageError); ok { //nolint:errorlint // A wrapper adds detail, so it stays.
 		cause = earlier.cause
 	}
 	took := time.Since(since)
@@ -116,11 +117,8 @@ func (g *core) silenceAdvice(term *renew.Lease) error {
 	return nil
 }
 
-// safeStore is a store whose errors say what they are. A panic becomes an error, since
-// many requests are made on goroutines where it would end the process; what panics is
-// mostly a hook of the user's client. And the cause of a context that has ended becomes
-// the context's plain error: it may be the loss of another lock, which must not be
-// taken for an answer of the store.
+// safeStore is a store whose errors the engine can rely on. A panic becomes an error, since many requests run on
+// goroutines where it would end the process. It usually comes from a hook of the user's client.
 type safeStore struct{ Store }
 
 // Unwrap is for [As].
@@ -144,6 +142,48 @@ func (s safeStore) Renew(ctx context.Context, old Lease) (l Lease, err error) {
 func (s safeStore) Release(ctx context.Context, l Lease) (err error) {
 	defer recovered(&err)
 	return withoutCause(ctx, s.Store.Release(ctx, l))
+}
+
+// atDeadline adds ctx's error to a failure that ctx's deadline has caused. A client that copies the deadline
+// to its socket or its server has an error of its own for it, which may come before ctx's timer fires.
+func atDeadline(ctx context.Context, err error) error {
+	if err == nil || isContextError(ctx, err) {
+		return err
+	}
+	isOutage := errors.Is(err, ErrUnavailable) && shouldAskAgain(err)
+	deadline, limited := ctx.Deadline()
+	expired := limited && !time.Now().Before(deadline)
+	mayBeTimeout := ctx.Err() == nil || errors.Is(err, os.ErrDeadlineExceeded)
+	if !isOutage || !expired || !mayBeTimeout {
+		return err
+	}
+	pause(ctx, minSilence) // This waits for the timer.
+	return errors.Join(ctx.Err(), err)
+}
+
+// withoutCause replaces the cause of an ended context with its plain error. That cause may be the loss of another lock,
+// which must not be taken for an answer of the store.
+func withoutCause(ctx context.Context, err error) error {
+	if err == nil || !isContextError(ctx, err) {
+		return err
+	}
+	// A request that was never sent must be distinguished from one that may have been granted: in an outage
+	// there may be thousands. But the cause itself may be such an error, of another request.
+	if r, says := err.(interface{ Refused() bool }); says && r.Refused() && !errors.Is(context.Cause(ctx), err) {
+		return unsent{ctx.Err()}
+	}
+	return ctx.Err()
+}
+
+// recovered turns a panic into a [panicError], and also one that the store has recovered itself. The
+// error of a quorum is permanent only if a majority has failed, so a single node's panic stays an outage.
+func recovered(err *error) {
+	if p := recover(); p != nil {
+		slog.Error("guard: the store panicked", "panic", p, "stack", string(debug.Stack()))
+		*err = &panicError{fmt.Errorf("%w: panic: %v", ErrUnavailable, p)}
+	} else if *err != nil && permanent(*err) && errors.As(*err, new(interface{ Panicked() })) {
+		*err = &panicError{*err}
+	}
 }
 
 // newMonitor returns a monitor that uses the store's optional methods Shard and Address. After a panic their
@@ -172,44 +212,4 @@ func (s safeStore) mayGrantLate(owner string) (may bool) {
 		callSafely("the store's MayGrantLate", func() { may = store.MayGrantLate(owner) })
 	}
 	return may
-}
-
-// atDeadline adds ctx's error to a failure that ctx's deadline has caused. A client that copies the deadline
-// to its socket or its server has an error of its own for it, which may come before ctx's timer fires.
-func atDeadline(ctx context.Context, err error) error {
-	if err == nil || isContextError(ctx, err) {
-		return err
-	}
-	isOutage := errors.Is(err, ErrUnavailable) && shouldAskAgain(err)
-	deadline, limited := ctx.Deadline()
-	expired := limited && !time.Now().Before(deadline)
-	mayBeTimeout := ctx.Err() == nil || errors.Is(err, os.ErrDeadlineExceeded)
-	if !isOutage || !expired || !mayBeTimeout {
-		return err
-	}
-	pause(ctx, minSilence) // This waits for the timer.
-	return errors.Join(ctx.Err(), err)
-}
-
-func withoutCause(ctx context.Context, err error) error {
-	if err == nil || !isContextError(ctx, err) {
-		return err
-	}
-	// A request that was never sent has to be told from one that may have been granted: in an outage
-	// there may be thousands. But the cause itself may be such an error, of another request.
-	if r, says := err.(interface{ Refused() bool }); says && r.Refused() && !errors.Is(context.Cause(ctx), err) {
-		return unsent{ctx.Err()}
-	}
-	return ctx.Err()
-}
-
-// recovered turns a panic into a [panicError], and also one that the store has recovered itself. The
-// error of a quorum is permanent only if a majority has failed, so a single node's panic stays an outage.
-func recovered(err *error) {
-	if p := recover(); p != nil {
-		slog.Error("guard: the store panicked", "panic", p, "stack", string(debug.Stack()))
-		*err = &panicError{fmt.Errorf("%w: panic: %v", ErrUnavailable, p)}
-	} else if *err != nil && permanent(*err) && errors.As(*err, new(interface{ Panicked() })) {
-		*err = &panicError{*err}
-	}
 }

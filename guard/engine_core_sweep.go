@@ -15,11 +15,11 @@ type sweep struct {
 	next    time.Time // The timer fires then. It is zero if the timer is stopped.
 }
 
-// flight is a call's first request for the lease, and later its first one to release it.
+// flight is the time limit of a call's first acquisition, and later that of its first release.
 type flight struct {
 	deadline      time.Time
 	done          atomic.Value // It is the channel of [releasing], once somebody needs one.
-	index         int32
+	index         int32        // It is the call's index in sweep.flights, while watched is set.
 	watched, late bool
 }
 
@@ -34,7 +34,8 @@ func (g *core) watch(c *call, now time.Time, within time.Duration) {
 	}
 }
 
-// unwatch reports whether c's request was answered in time. It may be called again.
+// unwatch ends the time limit of c's request, and reports whether it was answered in time. It ends the context of a
+// release in any case, and that of an acquisition if it is late. It may be called again.
 func (g *core) unwatch(c *call) bool {
 	f := &c.flight
 	if f.watched {
@@ -48,6 +49,7 @@ func (g *core) unwatch(c *call) bool {
 	return !f.late
 }
 
+// sweepAt sets the timer, which ends all requests that are late by then.
 func (g *core) sweepAt(next time.Time) {
 	if g.next = next; g.timer != nil {
 		g.timer.Reset(time.Until(next))
@@ -66,7 +68,7 @@ func (g *core) sweepAt(next time.Time) {
 	})
 }
 
-// flights is a heap by deadline.
+// flights is a heap of the watched calls, ordered by deadline.
 type flights []*call
 
 func (h *flights) Len() int           { return len(*h) }

@@ -23,11 +23,11 @@ func (g *core) newUndoQueue() *undo.Queue {
 	})
 }
 
-// undoLocked gives l back in the background, as was first tried at since. With l.Token
-// 0 it abandons the owner.
+// undoLocked releases l in the background, and since is when that was first tried. If l has no token, it abandons the
+// owner: the store then removes any lease or position that the owner has.
 func (g *core) undoLocked(l Lease, since time.Time) { g.undos.Add(g.releaseOf(l, since)) }
 
-// abandonLocked abandons the owner of r. answer is its last one, or nil if it was cut off before any.
+// abandonLocked abandons the owner of r. answer is the last answer to r, or nil if r was cancelled before any.
 func (g *core) abandonLocked(r Request, answer error) {
 	release := g.releaseOf(Lease{Request: r}, time.Now())
 	switch {

@@ -7,6 +7,9 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
+// This file follows a call through its queue, from top to bottom: it joins, leaves with an error or with the lease, and
+// makes way for the next call.
+
 // queue has the calls of this Guard that want one name, in order of arrival. Either one of them holds
 // the lease, or the store is being asked for the first. Guard.mu protects the fields, and is held when a
 // method is called that does not say otherwise.
@@ -16,7 +19,7 @@ import (
 type queue struct {
 	core        *core
 	name        string
-	holder      *call        // It stays until its lease is given back.
+	holder      *call        // It stays until its lease is released.
 	acquisition *acquisition // It is set while there is no holder.
 	kept        *keptLease   // It is the holder's lease, if that may outlast its work.
 	timeline    *timeline    // It is nil until an observed call has waited.
@@ -30,8 +33,8 @@ type queue struct {
 	histories  *histories // It is nil until a holder with a deadline has left calls waiting.
 	passedOver int        // This many calls have left the queue without a turn, and still wait for their limits.
 
-	obstacle obstacle
-	outages  int // It counts them, so that a call can tell one from the next.
+	obstacle obstacle // It kept the calls out at the last answer.
+	outages  int      // It numbers the outages, since each begins a new schedule.
 	requests requestCount
 	permits  int // The store has granted this many in a row, without a refusal.
 }
@@ -51,7 +54,8 @@ type contention struct {
 	turns    int // This many exclusive holders of the queue have left the name.
 }
 
-// newQueue returns a queue for the name of c, which has been alone.
+// newQueue returns a queue for the name of c, which has been the only call for it. c becomes its holder, or its opener
+// if the first request is not settled.
 func newQueue(c *call) *queue {
 	q := &queue{core: c.guard.core, name: c.name}
 	if c.phase == phaseAsking {
@@ -60,6 +64,29 @@ func newQueue(c *call) *queue {
 		q.holder, q.obstacle = c, obstacleOf(&c.lease)
 	}
 	return q
+}
+
+// first returns the call whose turn is next, or nil.
+func (q *queue) first() *call {
+	if e := q.waiting.Front(); e != nil {
+		return e.Value.(*call)
+	}
+	return nil
+}
+
+// waiters counts the calls that wait for the name, with those that were passed over.
+func (q *queue) waiters() int { return q.waiting.Len() + q.passedOver }
+
+// isReleasing reports whether the queue has a holder whose work has ended.
+func (q *queue) isReleasing() bool { return q.holder != nil && q.holder.phase == phaseDone }
+
+// holderState describes the holder, which is in this process.
+func (q *queue) holderState() State {
+	h := q.holder
+	return State{
+		Name: q.name, Holder: h.guard.policy.label, Trace: h.holderTrace(), Token: h.token(),
+		RetryIn: max(0, time.Until(h.term.Until())), Age: max(time.Since(h.began)-h.waited, 1),
+	}
 }
 
 // join gives c its position in the queue. If the queue keeps an idle lease, c gets that at once.
@@ -83,15 +110,6 @@ func (q *queue) join(c *call, inFront bool) error {
 	return nil
 }
 
-// refusal returns the holder that keeps c from joining, or nil if c may wait.
-func (q *queue) refusal(c *call) *HeldError {
-	mayWait := c.wait != 0 || q.isReleasing() // After a release, the store's next answer counts.
-	if mayWait && !c.exceedsMaxWaiters(q.waiters()) {
-		return nil
-	}
-	return q.knownHolder(&c.demand)
-}
-
 // countBlocked counts an arriving call against the exclusive holder in this process.
 func (q *queue) countBlocked(arriving *call) {
 	h := q.holder
@@ -103,17 +121,16 @@ func (q *queue) countBlocked(arriving *call) {
 	}
 }
 
-func (q *queue) first() *call {
-	if e := q.waiting.Front(); e != nil {
-		return e.Value.(*call)
+// refusal returns the holder that keeps c from joining, or nil if c may wait.
+func (q *queue) refusal(c *call) *HeldError {
+	mayWait := c.wait != 0 || q.isReleasing() // After a release, the store's next answer counts.
+	if mayWait && !c.exceedsMaxWaiters(q.waiters()) {
+		return nil
 	}
-	return nil
+	return q.knownHolder(&c.demand)
 }
 
-// waiters counts the calls that wait for the name, with those that were passed over.
-func (q *queue) waiters() int { return q.waiting.Len() + q.passedOver }
-
-// add makes c a waiting call, for which the requests after before count.
+// add makes c a waiting call. The requests that are counted in the argument before are not its attempts.
 func (q *queue) add(c *call, before requestCount, inFront bool) {
 	ahead := q.waiters()
 	if q.acquisition != nil && q.acquisition.opener != nil { // The opener may still go in front.
@@ -144,34 +161,21 @@ func (q *queue) add(c *call, before requestCount, inFront bool) {
 	}
 }
 
-// dismiss takes c out of the queue. If err is nil, the caller goes on to give it a lease or to pass it over.
-func (q *queue) dismiss(c *call, err error) {
-	w := c.waiter
-	w.stopListening()
-	q.waiting.Remove(w.position)
-	w.position, w.err = nil, err
-	if err != nil {
-		c.moveTo(phaseRefused)
+// applyMaxWaiters refuses the calls beyond MaxWaiters that joined before it was known that somebody holds the name.
+func (q *queue) applyMaxWaiters(held *HeldError) {
+	if !q.limited {
+		return
 	}
-	if w.schedules != nil {
-		q.scheduled--
-		q.core.scheduled--
-	}
-	if c.reportsWaits() {
-		c.observed.blocker = q.timeline.blockers(c.began)
-	}
-	notify(w.notified)
-}
-
-// dismissAll ends the waits of the calls for which isOver is true, with an answer of the store.
-func (q *queue) dismissAll(answer error, isOver func(*call) bool) {
-	for e := q.waiting.Front(); e != nil; {
-		c := e.Value.(*call)
-		e = e.Next()
-		if isOver(c) {
-			q.dismiss(c, c.errorFor(answer))
+	q.limited = false
+	ahead := q.passedOver
+	q.dismissAll(held, func(c *call) bool {
+		if c.exceedsMaxWaiters(ahead) {
+			c.atOnce = true
+			return true
 		}
-	}
+		ahead++
+		return false
+	})
 }
 
 // withdraw dismisses a call that gives up. The last one also ends the request in flight or the pause
@@ -190,21 +194,34 @@ func (q *queue) withdraw(c *call, err error) {
 	}
 }
 
-// applyMaxWaiters applies MaxWaiters to the calls that joined before it was known that somebody holds the name.
-func (q *queue) applyMaxWaiters(held *HeldError) {
-	if !q.limited {
-		return
-	}
-	q.limited = false
-	ahead := q.passedOver
-	q.dismissAll(held, func(c *call) bool {
-		if c.exceedsMaxWaiters(ahead) {
-			c.atOnce = true
-			return true
+// dismissAll ends the waits of the calls for which isOver is true, with an answer of the store.
+func (q *queue) dismissAll(answer error, isOver func(*call) bool) {
+	for e := q.waiting.Front(); e != nil; {
+		c := e.Value.(*call)
+		e = e.Next()
+		if isOver(c) {
+			q.dismiss(c, c.errorFor(answer))
 		}
-		ahead++
-		return false
-	})
+	}
+}
+
+// dismiss takes c out of the queue. If err is nil, the caller goes on to give it a lease or to pass it over.
+func (q *queue) dismiss(c *call, err error) {
+	w := c.waiter
+	w.stopListening()
+	q.waiting.Remove(w.position)
+	w.position, w.err = nil, err
+	if err != nil {
+		c.moveTo(phaseRefused)
+	}
+	if w.schedules != nil {
+		q.scheduled--
+		q.core.scheduled--
+	}
+	if c.reportsWaits() {
+		c.observed.blocker = q.timeline.blockers(c.began)
+	}
+	notify(w.notified)
 }
 
 // grant gives c a lease that the store has granted to the queue.
@@ -234,19 +251,16 @@ func (q *queue) hold(c *call, t renew.Term) {
 	}
 }
 
-// isReleasing reports whether the queue has a holder whose work has ended.
-func (q *queue) isReleasing() bool { return q.holder != nil && q.holder.phase == phaseDone }
-
-// holderState describes the holder, which is in this process.
-func (q *queue) holderState() State {
-	h := q.holder
-	return State{
-		Name: q.name, Holder: h.guard.policy.label, Trace: h.holderTrace(), Token: h.token(),
-		RetryIn: max(0, time.Until(h.term.Until())), Age: max(time.Since(h.began)-h.waited, 1),
+// endTurn serves the next call after the holder's release, which started at began and may have got no answer.
+func (q *queue) endTurn(began time.Time, answered bool) {
+	q.serveNext()
+	if q.acquisition != nil && !answered {
+		q.acquisition.silent = began // The waiters have waited for the store since then.
 	}
 }
 
-// serveNext has the store asked for the waiting calls. Without any it removes the queue.
+// serveNext drops the holder, and starts the goroutine that asks the store for the waiting calls. Without any it
+// removes the queue.
 func (q *queue) serveNext() {
 	previous := q.holder
 	q.holder = nil
@@ -265,12 +279,4 @@ func (q *queue) serveNext() {
 		q.recordVacancy()
 	}
 	q.core.backgroundLocked(q.serve)
-}
-
-// endTurn is called when the holder's release, which began at that time, has ended.
-func (q *queue) endTurn(began time.Time, answered bool) {
-	q.serveNext()
-	if q.acquisition != nil && !answered {
-		q.acquisition.silent = began // The waiters have waited for the store since then.
-	}
 }

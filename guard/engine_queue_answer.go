@@ -20,11 +20,11 @@ const (
 	noObstacle    obstacle = iota // Nothing is known yet.
 	heldNotifying                 // The name is held, and the queue will be notified of the release.
 	heldPolling                   // The name is held on a store that has to be polled, or on a Redlock.
-	storeDown
+	storeDown                     // The store is unavailable.
 )
 
-// obstacleOf returns what a lease of this process is for the calls behind it. On a Redlock their
-// schedules run as they would behind a holder elsewhere.
+// obstacleOf returns the obstacle for the calls behind a lease of this process. On a Redlock their schedules run as
+// they would behind a holder elsewhere.
 func obstacleOf(l *Lease) obstacle {
 	if l.Nodes > 0 {
 		return heldPolling
@@ -63,7 +63,7 @@ func (q *queue) handleAnswer(ctx context.Context, got grant, answer error) error
 	return err
 }
 
-// interpret replaces the results of a request that do not mean what they say.
+// interpret corrects a result that would mislead the queue, such as a grant that arrives after its lease has ended.
 func (q *queue) interpret(ctx context.Context, got grant, err error) error {
 	asked := got.term.Asked.Time
 	_, namesHolder := errors.AsType[*HeldError](err)
@@ -159,7 +159,7 @@ func (q *queue) announce() {
 // announceHolder dismisses the calls that wait no longer for a holder, and wakes the other listeners.
 func (q *queue) announceHolder(held *HeldError) {
 	q.applyMaxWaiters(held)
-	mayLetGo := held.Kept && q.requests.answered == 1 // The keeper has only now heard that the name is wanted.
+	mayLetGo := held.Kept && q.requests.answered == 1 // The holder has only now learnt that its lease is wanted.
 	q.eachListener(func(c *call) {
 		switch {
 		case c.givesUpAfter(held) && !mayLetGo:

@@ -10,6 +10,9 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
+// This file asks for the permits of many waiting calls at once, while the store keeps granting them. Otherwise each
+// shared holder would wait one round trip for every call in front of it.
+
 // batchGrowth lets a thousand shared callers in within five round trips. A full semaphore sends no
 // batch, since each of its grants is followed by a refusal.
 const batchGrowth = 16
@@ -37,8 +40,8 @@ func (q *queue) batch() (requests []Request) {
 	return requests
 }
 
-// sendBatch sends a batch. Its requests do not queue, so the store refuses
-// them if another process waits. Whoever is left then asks in the ordinary way.
+// sendBatch sends the requests concurrently. They take no position at the store, which therefore refuses them if
+// another process waits. The remaining calls then ask one by one. It takes Guard.mu itself.
 func (q *queue) sendBatch(ctx context.Context, requests []Request) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

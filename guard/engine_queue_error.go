@@ -12,27 +12,6 @@ import (
 // minSilence is how long a healthy store may take to answer, unless the link is slow.
 const minSilence = 250 * time.Millisecond
 
-// knownHolder describes the holder for d. It returns nil if none is known to have kept d out.
-func (q *queue) knownHolder(d *demand) *HeldError {
-	if h := q.holder; h != nil {
-		ended := h.began.Add(h.ended)
-		onlyReleasing := q.isReleasing() && (!d.began.Before(ended) || time.Since(ended) >= minSilence)
-		if onlyReleasing {
-			return nil
-		}
-		return d.heldBy(q.holderState())
-	}
-	acq := q.acquisition
-	held, refused := errors.AsType[*HeldError](acq.answer)
-	outdated := !acq.silent.IsZero() && acq.silent.Before(d.began) // The store has been silent for all of d's time.
-	if refused && !outdated {
-		state := held.State
-		state.RetryIn = max(0, state.RetryIn-time.Since(acq.answeredAt))
-		return d.heldBy(state)
-	}
-	return nil
-}
-
 // waitError returns the error of a call whose wait is over. last is the store's last answer, or nil. keptOut
 // is the result of [waiter.wasKeptOut], and false for a call that was never queued.
 func (q *queue) waitError(d *demand, last error, keptOut bool) error {
@@ -80,4 +59,25 @@ func (q *queue) owedSince() time.Time {
 		return time.Now()
 	}
 	return acq.silent
+}
+
+// knownHolder describes the holder for d. It returns nil if none is known to have kept d out.
+func (q *queue) knownHolder(d *demand) *HeldError {
+	if h := q.holder; h != nil {
+		ended := h.began.Add(h.ended)
+		onlyReleasing := q.isReleasing() && (!d.began.Before(ended) || time.Since(ended) >= minSilence)
+		if onlyReleasing {
+			return nil
+		}
+		return d.heldBy(q.holderState())
+	}
+	acq := q.acquisition
+	held, refused := errors.AsType[*HeldError](acq.answer)
+	outdated := !acq.silent.IsZero() && acq.silent.Before(d.began) // The store has been silent for all of d's time.
+	if refused && !outdated {
+		state := held.State
+		state.RetryIn = max(0, state.RetryIn-time.Since(acq.answeredAt))
+		return d.heldBy(state)
+	}
+	return nil
 }

@@ -6,6 +6,10 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
+// This file decides what happens to a lease after its work, and hands it off: the next call of the queue then begins
+// under the same lease with the next token, without a request. [call.endLease] gathers the facts and carries out the
+// decision. Guard.mu is held.
+
 // leaseAction is what happens to a lease after its work.
 type leaseAction int8
 
@@ -19,22 +23,22 @@ const (
 
 // leaseFacts has all that decides the action for a lease.
 type leaseFacts struct {
-	lost      bool
+	lost      bool // It has ended during the work.
 	private   bool // A cool-down, an unconfirmed write or the plan ties it to this call.
 	shared    bool // It is one permit of several.
 	renewed   bool // A renewal was sent, so its end at the store is uncertain.
 	panicked  bool // The process may be about to end.
-	closing   bool
+	closing   bool // Close or Shutdown has been called.
 	reusable  bool // It is young enough, and has a token left, for another call.
-	waiting   bool // A call of this process waits,
-	suitsNext bool // and can use a lease with these options.
+	waiting   bool // A call of this process waits.
+	suitsNext bool // That call can use a lease with these options.
 	mayKeep   bool // The options allow keeping it.
 	kept      bool // It is already kept.
 	hot       bool // The name is used for short work again and again, by this process only.
 	async     bool // The options ask not to wait for the release.
 }
 
-// action also reports whether a request that follows from it may outlast the call.
+// action chooses what happens to the lease. It also reports whether the request for that may outlast the call.
 func (e leaseFacts) action() (f leaseAction, background bool) {
 	reuse := !e.private && !e.shared && !e.renewed && !e.closing
 	keep := reuse && e.mayKeep && !e.panicked

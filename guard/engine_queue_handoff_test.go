@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/retry"
 )
 
 // crowd has n goroutines stand in line behind a holder and lets it go.
@@ -113,6 +116,25 @@ func TestPreviousHoldersContextEndsBeforeTheNextStarts(t *testing.T) {
 		synctest.Wait()
 		require.NoError(t, h.Release())
 		require.NoError(t, <-done)
+	})
+}
+
+func TestAHandOffWakesOnlyTheNextCall(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		const waiters = 1000
+		n := newGuard(t, memstore.New(), guard.Observe(&recorder{}), guard.WaitBy(retry.Constant(time.Hour))).Name("a")
+		lock, err := guard.Acquire(t.Context(), n)
+		require.NoError(t, err)
+		var looks atomic.Int64
+		var all sync.WaitGroup
+		for range waiters {
+			all.Go(func() { assert.NoError(t, guard.Do(polledContext{t.Context(), &looks}, n, lasting(time.Millisecond))) })
+		}
+		synctest.Wait()
+		looks.Store(0)
+		require.NoError(t, lock.Release())
+		all.Wait()
+		assert.LessOrEqual(t, looks.Load(), int64(2*waiters))
 	})
 }
 

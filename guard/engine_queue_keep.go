@@ -7,59 +7,33 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
-// keptLease is what a queue knows of a lease that outlasts its work, see [Keep]. The next call
-// takes it without a request, with the next token.
+// This file is the life of a lease that outlasts its work, see [Keep]. The queue finds that a name is worth keeping,
+// passes its lease to call after call, and releases it when it is wanted elsewhere or unused. Guard.mu is held unless a
+// function says otherwise.
+
+// keptLease is the state of such a lease. The next call takes it with the next token, and without a request.
 //
-// The first call of a kept lease renews it in place of releasing it, for tokens that no
-// other process can get any more. It is used in the first third of its term only: so work
-// begins with most of a lease, and others wait no longer than that even if nothing tells
-// that they wait. Then it is renewed in the same way, or released. Once its release was sent
-// nobody uses it again.
+// Keeping begins with a renewal in place of the release, which reserves tokens that no other process can get any more.
+// Calls take the lease only in the first third of its term. So their work begins with most of a lease, and other
+// processes wait no longer than that even if the notification of their wait is lost. After that the lease is renewed in
+// the same way, or released. No call uses it once its release was sent.
 type keptLease struct {
 	term      renew.Term
-	idle      bool          // nobody works under it; queue.holder is who did last
-	until     time.Time     // then it goes back, unless it is used before
-	wanted    bool          // by another process
-	nextCheck time.Time     // when the watch looks at it again; zero if it is to be told
-	freed     chan struct{} // tells it; has room for one
-	over      chan struct{} // closed once the queue does not keep it any more
+	idle      bool          // No work runs under it, and queue.holder is the last call that used it.
+	until     time.Time     // An idle lease is released then, unless a call takes it before.
+	wanted    bool          // Another process waits for the name, or the Guard is closing.
+	nextCheck time.Time     // watchKept checks it again then. If this is zero, it needs a notification.
+	freed     chan struct{} // It notifies watchKept that the lease is idle, and has room for one value.
+	over      chan struct{} // It is closed once the queue no longer keeps the lease.
 }
 
 const (
-	keepFrom  = 3                      // calls in a row
-	keepShort = 100 * time.Millisecond // work that takes longer is not slowed down by a request more
-	keptWait  = 20 * time.Millisecond  // a call that does not wait gives the holder this to let go
-	keptAhead = time.Second            // tokens of a kept lease run ahead of the store's clock by about this at most
-	maxKept   = 1024                   // names
+	keepFrom  = 3                      // A name is kept after this many short calls in a row.
+	keepShort = 100 * time.Millisecond // Longer work gains little from saving a request.
+	keptWait  = 20 * time.Millisecond  // A call that does not wait still allows this long for a kept lease's release.
+	keptAhead = time.Second            // A kept lease's tokens run at most about this far ahead of the store's clock.
+	maxKept   = 1024                   // A core keeps at most this many names, and as many streaks.
 )
-
-// takeKept lets c have the lease that q keeps. One that does not suit c goes back.
-func (q *queue) takeKept(c *call) bool {
-	if q.kept == nil || !q.kept.idle {
-		return false
-	}
-	last := q.holder
-	if !q.reusable(last) || !last.canHandOffTo(c) {
-		q.releaseKept()
-		return false
-	}
-	q.kept.idle = false
-	q.handOff(last, c, q.kept.term)
-	return true
-}
-
-// keepIdle keeps the lease after c's work, without a request.
-func (q *queue) keepIdle(c *call) {
-	k := q.kept
-	k.idle, k.until = true, time.Now().Add(c.guard.policy.keep)
-	if k.nextCheck.IsZero() || k.until.Before(k.nextCheck) {
-		k.nextCheck = k.until
-		select {
-		case k.freed <- struct{}{}:
-		default:
-		}
-	}
-}
 
 // hot reports whether c's name is worth keeping. It counts c among the short calls.
 func (q *queue) hot(c *call) bool {
@@ -86,7 +60,36 @@ func (q *queue) keepFor(t renew.Term, wanted <-chan struct{}) {
 	q.kept.term = t
 }
 
-// watchKept lets a kept lease go when another process wants the name, or nobody here does.
+// keepIdle keeps the lease after c's work, without a request.
+func (q *queue) keepIdle(c *call) {
+	k := q.kept
+	k.idle, k.until = true, time.Now().Add(c.guard.policy.keep)
+	if k.nextCheck.IsZero() || k.until.Before(k.nextCheck) {
+		k.nextCheck = k.until
+		select {
+		case k.freed <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// takeKept gives c the idle lease that q keeps, if there is one. A lease that does not suit c is released.
+func (q *queue) takeKept(c *call) bool {
+	if q.kept == nil || !q.kept.idle {
+		return false
+	}
+	last := q.holder
+	if !q.reusable(last) || !last.canHandOffTo(c) {
+		q.releaseKept()
+		return false
+	}
+	q.kept.idle = false
+	q.handOff(last, c, q.kept.term)
+	return true
+}
+
+// watchKept releases a kept lease when another process wants the name, when no call has used it in time, or when the
+// Guard closes. It runs on a goroutine of its own, without Guard.mu.
 func (q *queue) watchKept(k *keptLease, wanted <-chan struct{}) {
 	t := time.NewTimer(0)
 	defer t.Stop()
@@ -107,14 +110,14 @@ func (q *queue) watchKept(k *keptLease, wanted <-chan struct{}) {
 	}
 }
 
-// checkKept lets k go if nobody uses it and it is time. It returns when to look again; 0 if that
-// is not before it is free.
+// checkKept releases k if it is idle, and is wanted or out of time. It returns the time until the next check, or 0 if
+// none is needed before k becomes idle again. It takes Guard.mu itself.
 func (q *queue) checkKept(k *keptLease, asked bool) time.Duration {
 	g := q.core
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	k.wanted = k.wanted || asked
-	if q.kept != k || !k.idle { // whoever works under it gives it back if it is wanted
+	if q.kept != k || !k.idle { // The call that works under it releases it if it is wanted.
 		k.nextCheck = time.Time{}
 		return 0
 	}
@@ -130,17 +133,17 @@ func (q *queue) checkKept(k *keptLease, asked bool) time.Duration {
 // releaseKept releases a kept lease that nobody uses. Calls that come meanwhile wait for that.
 func (q *queue) releaseKept() {
 	last := q.holder
-	last.asyncRelease, last.ended = true, time.Since(last.began) // when the release begins
+	last.asyncRelease, last.ended = true, time.Since(last.began) // Waiting calls count the store's silence from now.
 	lease := last.lease
 	lease.Waiters = q.kept.wanted
 	q.stopKeeping()
-	q.core.backgroundLocked(func() { // the calls have returned: only observers can hear of a loss
+	q.core.backgroundLocked(func() { // The calls have returned, so only observers learn of a loss.
 		_, _ = last.judgeRelease(&lease, last.keepOrRelease(&lease, time.Now(), false))
 	})
 }
 
-// stopKeeping is the end of keeping. The calls in a row are counted anew: a name that is used too rarely
-// would cost three requests each time, and who polls for it finds it free at times.
+// stopKeeping forgets the kept lease, if there is one, and ends the name's streak. Otherwise a name that is used too
+// rarely would cost three requests for each call, and a process that polls might never find it free.
 func (q *queue) stopKeeping() {
 	if q.kept != nil {
 		delete(q.core.streaks, q.name)

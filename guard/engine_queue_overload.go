@@ -9,7 +9,7 @@ import (
 // This file keeps an overloaded lock useful. Once it has collapsed (package collapse), its queue passes over the calls
 // that cannot finish before their deadline. Those never run, so the others keep their order. Guard.mu is held.
 
-// histories has separate ones for the two kinds of holder, since a reader's work says nothing about a writer's.
+// histories has one history for each kind of holder, since a reader's work says nothing about a writer's.
 type histories struct{ exclusive, shared collapse.History }
 
 func (h *histories) of(d *demand) *collapse.History {
@@ -63,9 +63,7 @@ func (q *queue) passOverLateCalls() {
 	}
 }
 
-// dropPassedOver ends the wait of a call that was passed over.
-func (q *queue) dropPassedOver() { q.passedOver-- }
-
+// isTooLate reports whether the lock has collapsed, and c is unlikely to finish before its deadline.
 func (q *queue) isTooLate(c *call) bool {
 	h := q.histories.of(&c.demand)
 	if !h.Collapsed() {
@@ -74,3 +72,6 @@ func (q *queue) isTooLate(c *call) bool {
 	deadline, counts := c.workDeadline()
 	return counts && h.TooLate(time.Since(c.began), time.Until(deadline))
 }
+
+// dropPassedOver stops counting a call that was passed over, when its wait has ended.
+func (q *queue) dropPassedOver() { q.passedOver-- }

@@ -18,7 +18,7 @@ import (
 // for the first call, and passes the answer on (engine_queue_answer.go). Guard.mu is held, except during a pause or
 // a request.
 
-// acquisition is what a queue has asked of the store, and heard from it, since its last grant.
+// acquisition is what a queue has asked of the store, and what the store has answered, since its last grant.
 type acquisition struct {
 	opener        *call       // This call was alone, and its first request is not settled. It has no position yet.
 	releasedToken fence.Token // This was the token of the last holder in this process.
@@ -41,8 +41,8 @@ type acquisition struct {
 }
 
 var (
-	errOver   = errors.New("guard: the wait is over")
-	errSilent = errors.New("guard: no answer")
+	errOver   = errors.New("guard: the wait is over") // The call's wait limit or its goroutine has ended.
+	errSilent = errors.New("guard: no answer")        // The time limit of one attempt has ended.
 )
 
 // settleOpener records the answer to the first request of c, which was alone. It asks again if the store has retired
@@ -58,7 +58,7 @@ func (q *queue) settleOpener(ctx context.Context, c *call, got grant, answer err
 	return got, answer
 }
 
-// dropOpener takes over the first request of c, whose goroutine has exited.
+// dropOpener takes over the first request of c, whose goroutine has called runtime.Goexit.
 func (q *queue) dropOpener(c *call) {
 	acq := q.acquisition
 	acq.opener, acq.inFlight = nil, false
@@ -188,6 +188,34 @@ func (q *queue) needsPosition() bool {
 	return notifies && q.first().queues() && !q.first().wants(q.acquisition.request)
 }
 
+// polls reports whether only another request can show that the obstacle is gone.
+func (q *queue) polls() bool {
+	return q.acquisition != nil && q.acquisition.answer != nil && q.obstacle != heldNotifying
+}
+
+// bookShared books a request that others can share, early enough for its answer to reach w.
+func (q *queue) bookShared(w *waiter) {
+	q.book(q.acquisition.sentAt.Add(coalesceWindow))
+	if limit := w.giveUpAt(); !limit.IsZero() {
+		q.book(time.Now().Add(time.Until(limit)/2 - q.acquisition.took))
+	}
+}
+
+// bookNow has a request sent at once, unless one is in flight.
+func (q *queue) bookNow() {
+	if !q.acquisition.inFlight {
+		q.book(time.Now())
+	}
+}
+
+// book has a request sent no later than at. A request serves all bookings that were made before it.
+func (q *queue) book(at time.Time) {
+	if acq := q.acquisition; acq.due.IsZero() || at.Before(acq.due) {
+		acq.due = at
+		notify(acq.rebooked)
+	}
+}
+
 // askForFirst sends a request for the first call, and gives a lease to whichever is first by then. It
 // reports whether the queue has got a lease, which ends the acquisition.
 func (q *queue) askForFirst() (granted bool) {
@@ -282,32 +310,4 @@ func (q *queue) grantToFirst(got grant) bool {
 	q.dismiss(first, nil)
 	q.grant(first, got)
 	return true
-}
-
-// polls reports whether only another request can show that the obstacle is gone.
-func (q *queue) polls() bool {
-	return q.acquisition != nil && q.acquisition.answer != nil && q.obstacle != heldNotifying
-}
-
-// bookShared books a request that others can share, early enough for its answer to reach w.
-func (q *queue) bookShared(w *waiter) {
-	q.book(q.acquisition.sentAt.Add(coalesceWindow))
-	if limit := w.giveUpAt(); !limit.IsZero() {
-		q.book(time.Now().Add(time.Until(limit)/2 - q.acquisition.took))
-	}
-}
-
-// bookNow has a request sent at once, unless one is in flight.
-func (q *queue) bookNow() {
-	if !q.acquisition.inFlight {
-		q.book(time.Now())
-	}
-}
-
-// book has a request sent no later than at. A request serves all bookings that were made before it.
-func (q *queue) book(at time.Time) {
-	if acq := q.acquisition; acq.due.IsZero() || at.Before(acq.due) {
-		acq.due = at
-		notify(acq.rebooked)
-	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
-	"github.com/holdfast-go/holdfast/retry"
 )
 
 func TestLineIsServedInOrderOfArrivalAndTokensRise(t *testing.T) {
@@ -148,23 +146,4 @@ func TestProcessesTakeTurnsInOrderOfArrival(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestAHandOffWakesOnlyTheNextCall(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		const waiters = 1000
-		n := newGuard(t, memstore.New(), guard.Observe(&recorder{}), guard.WaitBy(retry.Constant(time.Hour))).Name("a")
-		lock, err := guard.Acquire(t.Context(), n)
-		require.NoError(t, err)
-		var looks atomic.Int64
-		var all sync.WaitGroup
-		for range waiters {
-			all.Go(func() { assert.NoError(t, guard.Do(polledContext{t.Context(), &looks}, n, lasting(time.Millisecond))) })
-		}
-		synctest.Wait()
-		looks.Store(0)
-		require.NoError(t, lock.Release())
-		all.Wait()
-		assert.LessOrEqual(t, looks.Load(), int64(2*waiters))
-	})
 }

@@ -7,11 +7,6 @@ import (
 	"time"
 )
 
-const (
-	maxBlockers = 8
-	minBlocking = 10 * time.Millisecond // On a hot lock, naming briefer holders would cost more than their work.
-)
-
 // timeline records who has held a name while observed calls waited. A call reads it once, at the end of its
 // wait, so that a new holder need not be announced to each. Guard.mu protects it, and is held in this file.
 type timeline struct {
@@ -28,6 +23,11 @@ type tenure struct {
 	outlasted   int // This many later tenures were at least as long.
 }
 
+const (
+	maxBlockers = 8                     // A wait names at most this many holders.
+	minBlocking = 10 * time.Millisecond // On a hot lock, naming briefer holders would cost more than their work.
+)
+
 // startTimeline is called when an observed call joins the queue.
 func (q *queue) startTimeline() {
 	if q.timeline != nil {
@@ -41,6 +41,7 @@ func (q *queue) startTimeline() {
 	}
 }
 
+// recordLocalHolder records the queue's own holder.
 func (q *queue) recordLocalHolder() {
 	if c := q.holder; q.timeline != nil {
 		since := c.began.Add(c.waited)
@@ -67,6 +68,7 @@ func (q *queue) recordRemoteHolder() {
 	q.record(Blocker{Holder: held.Holder, Trace: held.Trace, Token: held.Token, Kept: held.Kept}, asked.Add(-age), asked)
 }
 
+// recordVacancy records that no holder is known from now on.
 func (q *queue) recordVacancy() {
 	if q.timeline != nil {
 		now := time.Now()

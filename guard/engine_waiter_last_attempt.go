@@ -5,6 +5,12 @@ import "time"
 // This file is the last attempt of a waiting call: the one with which its schedule ends, or the extra one
 // before a limit that would end a pause. Guard.mu is held.
 
+// isScheduleOver reports whether w's policy allows no further attempt.
+func (w *waiter) isScheduleOver() bool {
+	s := w.schedule()
+	return s != nil && s.step == stepLast
+}
+
 // settleLastAttempt returns the error that ends w's wait if its last attempt is known to have failed. Otherwise
 // the next answer decides.
 func (w *waiter) settleLastAttempt() error {
@@ -24,11 +30,6 @@ func (w *waiter) settleLastAttempt() error {
 		q.bookNow()
 	}
 	return nil
-}
-
-func (w *waiter) isScheduleOver() bool {
-	s := w.schedule()
-	return s != nil && s.step == stepLast
 }
 
 // outlastsBackoff reports whether w goes on although its Backoff has ended, because this Guard has had the

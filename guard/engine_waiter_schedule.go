@@ -176,6 +176,14 @@ func (w *waiter) attemptEnd(s *schedule) time.Time {
 	return s.attempt.Add(acq.took)
 }
 
+// isAttemptAnswered reports whether the last answer is that of a request from after w's present attempt began.
+func (w *waiter) isAttemptAnswered() bool {
+	if s := w.schedule(); s != nil {
+		return w.queue.requests.answered >= s.request
+	}
+	return w.queue.requests.answered > w.before.sent
+}
+
 // beginPause asks the policy what follows a failed attempt. In a crowd it sleeps through several attempts at
 // once, unless the queue polls at w's pace.
 func (w *waiter) beginPause(s *schedule) {
@@ -230,12 +238,4 @@ func (s *schedule) nextPause() time.Duration {
 		return retry.Stop
 	}
 	return pause + pauseMargin
-}
-
-// isAttemptAnswered reports whether the last answer is that of a request from after w's present attempt began.
-func (w *waiter) isAttemptAnswered() bool {
-	if s := w.schedule(); s != nil {
-		return w.queue.requests.answered >= s.request
-	}
-	return w.queue.requests.answered > w.before.sent
 }

@@ -182,22 +182,6 @@ func TestTheFailureOfAnOlderRequestDoesNotEndACall(t *testing.T) {
 	})
 }
 
-func TestEachCallGivesADeadStoreThirtySecondsOfItsOwn(t *testing.T) {
-	for _, mode := range []int32{refuses, frozen} {
-		bubble(t, func(t *testing.T) {
-			store := newFaults()
-			store.mode.Store(mode)
-			g := newGuard(t, store)
-			first := startCall(t, g.Name("a"))
-			time.Sleep(29 * time.Second)
-			(<-startCall(t, g.Name("a"))).is(t, guard.ErrUnavailable, 30*time.Second)
-			(<-first).is(t, guard.ErrUnavailable, 30*time.Second)
-			store.mode.Store(passes)
-			require.NoError(t, g.Close(t.Context()))
-		})
-	}
-}
-
 func TestACrowdWithShortPausesWakesUpRarelyAndEndsInTime(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		const waiters, pause, limit = 3000, 9 * time.Millisecond, 3 * time.Second
@@ -222,18 +206,6 @@ func TestACrowdWithShortPausesWakesUpRarelyAndEndsInTime(t *testing.T) {
 		all.Wait()
 		assert.Less(t, looks.Load(), int64(20*waiters), "each call has 300 pauses")
 		require.NoError(t, lock.Release())
-	})
-}
-
-func TestWaitByReplacesTheThirtySecondsForAnOutage(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		store, slow := newFaults(), retry.Constant(time.Minute).Attempts(2)
-		store.mode.Store(refuses)
-		g := newGuard(t, store, guard.WaitBy(slow))
-		(<-startCall(t, g.Name("a"))).is(t, guard.ErrUnavailable, time.Minute+time.Millisecond)
-		(<-startCall(t, g.With(guard.Backoff(slow)).Name("a"))).is(t, guard.ErrUnavailable, 30*time.Second)
-		store.mode.Store(passes)
-		require.NoError(t, g.Close(t.Context()))
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/holdfast-go/holdfast/retry"
 )
 
-// This file has the questions that the package asks about an error.
+// This file has the predicates by which the package sorts errors.
 
 // permanent reports whether the store would answer the same again.
 func permanent(err error) bool {
@@ -23,6 +23,11 @@ func isRetryable(err error) bool {
 
 // shouldAskAgain reports whether a call that waits for a lock asks again after err.
 func shouldAskAgain(err error) bool { return isRetryable(err) && !fromPanic(err) }
+
+func fromPanic(err error) bool {
+	_, is := errors.AsType[*panicError](err)
+	return is
+}
 
 // released reports whether a release that returned err needs no other attempt.
 func released(err error) bool {
@@ -87,11 +92,6 @@ func overran(err error) *LostError {
 func declaredFailure(err error) bool {
 	defer func() { _ = recover() }() // See isLockFailure.
 	return backoffmark.In(err) && !isLockFailure(err)
-}
-
-func fromPanic(err error) bool {
-	_, is := errors.AsType[*panicError](err)
-	return is
 }
 
 // moreSpecific chooses which of two failures to report. A timeout says less than any other.

@@ -125,6 +125,7 @@ func TestRenewalsGoOnWhateverExtendDoes(t *testing.T) {
 	})
 }
 
+// This is one of the differences from other libraries that docs/moving.md lists.
 func TestALockThatIsNeverReleasedExpiresOnlyWithMaxHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		locks, err := guard.New(memstore.New())

@@ -139,6 +139,24 @@ type Outcome struct {
 	Err       error // the lock's error, never fn's
 }
 
+// Blocker is a holder that kept a call waiting, for an [Observer]. A holder in another process is the call
+// that got the lease from the store, and stands for those to which it handed the lease on. Of several shared
+// holders it is the one that the store names.
+type Blocker struct {
+	Holder string      // It is the holder's Label.
+	Trace  string      // It is the holder's W3C traceparent, or empty.
+	Token  fence.Token // It is 0 for a shared holder.
+	Kept   bool        // See State.Kept.
+
+	// For is how long it held the lock while the call waited. For a holder in another process it includes
+	// later holders that came and went between two answers of the store.
+	For time.Duration
+
+	// Next is the holder with the next shorter time, or nil. There are at most eight in all, and each
+	// but the first has at least 10 ms.
+	Next *Blocker
+}
+
 // observers calls several observers, each inside a recover.
 type observers []Observer
 
@@ -164,22 +182,4 @@ func (os observers) end(ctx context.Context, o Outcome) {
 	for _, one := range slices.Backward(os) {
 		callSafely("an observer", func() { one.End(ctx, o) })
 	}
-}
-
-// Blocker is a holder that kept a call waiting, for an [Observer]. A holder in another process is the call
-// that got the lease from the store, and stands for those to which it handed the lease on. Of several shared
-// holders it is the one that the store names.
-type Blocker struct {
-	Holder string      // It is the holder's Label.
-	Trace  string      // It is the holder's W3C traceparent, or empty.
-	Token  fence.Token // It is 0 for a shared holder.
-	Kept   bool        // See State.Kept.
-
-	// For is how long it held the lock while the call waited. For a holder in another process it includes
-	// later holders that came and went between two answers of the store.
-	For time.Duration
-
-	// Next is the holder with the next shorter time, or nil. There are at most eight in all, and each
-	// but the first has at least 10 ms.
-	Next *Blocker
 }

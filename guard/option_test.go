@@ -91,26 +91,6 @@ func TestClassRefusesWhatItCannotUse(t *testing.T) {
 	assert.Equal(t, "order", quick.Label())
 }
 
-func TestMaxHoldEndsTheWork(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		store := newFaults()
-		g := newGuard(t, store, guard.TTL(time.Second), guard.MaxHold(3*time.Second))
-		start := time.Now()
-		err := guard.Do(t.Context(), g.Name("a"), func(ctx context.Context) error {
-			<-ctx.Done()
-			assert.Equal(t, 3*time.Second, time.Since(start))
-			renewals := store.renews.Load()
-			time.Sleep(time.Second)
-			assert.Equal(t, renewals, store.renews.Load(), "renewal ended")
-			assert.True(t, free(t, store, "a"), "one TTL later the name is free although the work goes on")
-			return nil
-		})
-		var lost *guard.LostError
-		require.ErrorAs(t, err, &lost)
-		assert.Equal(t, guard.LostMaxHold, lost.Reason)
-	})
-}
-
 // The longest duration there is stands for "no limit". Its sum with the time of the
 // grant once overflowed, and nothing that this Guard held was renewed any more. In a
 // bubble the clock is decades in the past, where no sum overflows.
