@@ -32,7 +32,8 @@ func runUnder(ctx context.Context, names []Name, fn func(context.Context) error)
 	var calls []*call
 	returned := false
 	defer func() {
-		if err = finishAll(calls, returned, err); together.group.last != nil { // The work began, and may have panicked.
+		err = finishAll(calls, returned, err)
+		if together.group.last != nil { // The work began, and may have panicked.
 			for _, c := range calls {
 				c.noteEnd(err)
 			}

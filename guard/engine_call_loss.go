@@ -45,12 +45,12 @@ func (c *call) lose(term *renew.Lease, reason string, err error) {
 		return
 	}
 	c.loseLocked(reason, err)
-	tell := c.phase == phaseLost && c.observed != nil
-	if tell {
+	mustReport := c.phase == phaseLost && c.observed != nil
+	if mustReport {
 		c.observed.reporting.Add(1)
 	}
 	g.mu.Unlock()
-	if tell {
+	if mustReport {
 		go c.reportLost() // Other calls lose their leases at the same time, and must not wait for these observers.
 	}
 }

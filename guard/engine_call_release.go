@@ -24,8 +24,8 @@ func (c *call) endLease(workErr error, now time.Time, stood, renewed bool) error
 		c.applyMinHold()
 	}
 	cutByShutdown := c.aborted != nil && (c.exit != exitSucceeded || c.plan.caches)
-	found := (!stood || cutByShutdown) && c.phase == phaseWorking
-	if found { // The renewer has not reported the loss yet, or Shutdown has cancelled the work.
+	lostNow := (!stood || cutByShutdown) && c.phase == phaseWorking
+	if lostNow { // The renewer has not reported the loss yet, or Shutdown has cancelled the work.
 		c.loseLocked(LostDeadline, nil)
 	}
 	c.end(now)
@@ -38,8 +38,10 @@ func (c *call) endLease(workErr error, now time.Time, stood, renewed bool) error
 	if d := c.coolDown; d != nil && (c.lost == nil || d.value == "") { // After a loss others may have stored a newer value.
 		lease.Rest, lease.Value = d.left(), d.value
 	}
-	f, background := c.leaseFacts(renewed).action()
-	switch f {
+
+	action, background := c.leaseFacts(renewed).action()
+	toKeep := action == actionRenewToKeep
+	switch action {
 	case actionUndo:
 		g.undoLocked(lease, now)
 	case actionHandOff:
@@ -50,20 +52,21 @@ func (c *call) endLease(workErr error, now time.Time, stood, renewed bool) error
 		if lease.Waiters && q.holder == c && q.waiting.Len() > 0 {
 			q.serveNext() // The next call can only queue behind those at the store, so it need not wait for the answer.
 		}
-		if c.asyncRelease = background; background {
+		c.asyncRelease = background
+		if background {
 			lease := lease // Only this copy escapes to the heap.
-			g.backgroundLocked(func() { _ = c.conclude(workErr, &lease, c.keepOrRelease(&lease, now, f == actionRenewToKeep)) })
+			g.backgroundLocked(func() { _ = c.conclude(workErr, &lease, c.keepOrRelease(&lease, now, toKeep)) })
 			g.mu.Unlock()
 			runtime.Gosched() // This lets the release go out first, even with a single processor.
 			return workErr
 		}
 		g.mu.Unlock()
-		return c.conclude(workErr, &lease, c.keepOrRelease(&lease, now, f == actionRenewToKeep))
+		return c.conclude(workErr, &lease, c.keepOrRelease(&lease, now, toKeep))
 	}
 	g.mu.Unlock()
-	if found {
+	if lostNow {
 		c.report(Event{Kind: Lost, Token: c.lost.Token, Err: c.lost})
-	} else if f == actionHandOff {
+	} else if action == actionHandOff {
 		c.reportHandOff()
 	}
 	return c.result(workErr, c.lost, nil)
@@ -85,19 +88,30 @@ func (c *call) applyMinHold() {
 func (c *call) leaseFacts(renewed bool) leaseFacts {
 	q, next := c.queue, c.queue.first()
 	return leaseFacts{
-		lost: c.lost != nil, shared: c.lease.Places > 0, renewed: renewed, panicked: c.exit == exitNone, closing: q.core.idle != nil,
-		private:  c.plan.ownLease || c.coolDown != nil || c.writes != nil && c.writes.unconfirmed > 0,
-		reusable: (next != nil || q.kept != nil) && q.reusable(c),
-		waiting:  next != nil, suitsNext: next != nil && next.wait != 0 && c.canHandOffTo(next),
-		mayKeep: c.mayKeep(), kept: q.kept != nil, hot: c.mayKeep() && q.hot(c), async: c.guard.policy.releaseWithin == 0,
+		lost:      c.lost != nil,
+		shared:    c.lease.Places > 0,
+		renewed:   renewed,
+		panicked:  c.exit == exitNone,
+		closing:   q.core.idle != nil,
+		private:   c.plan.ownLease || c.coolDown != nil || c.writes != nil && c.writes.unconfirmed > 0,
+		reusable:  (next != nil || q.kept != nil) && q.reusable(c),
+		waiting:   next != nil,
+		suitsNext: next != nil && next.wait != 0 && c.canHandOffTo(next),
+		mayKeep:   c.mayKeep(),
+		kept:      q.kept != nil,
+		hot:       c.mayKeep() && q.hot(c),
+		async:     c.guard.policy.releaseWithin == 0,
 	}
 }
 
 // canHandOffTo reports whether the options of both calls allow next to use c's lease. Guard.mu is held.
 func (c *call) canHandOffTo(next *call) bool {
 	a, b := &c.guard.policy, &next.guard.policy
-	return a.ttl == b.ttl && a.label == b.label && !a.fair && !b.fair && !c.lease.Fair && a.permits+b.permits == 0 &&
-		!next.plan.ownLease && (c.queue.kept == nil || next.mayKeep())
+	sameKind := a.ttl == b.ttl && a.label == b.label
+	exclusive := a.permits+b.permits == 0
+	needsOwnGrant := a.fair || b.fair || c.lease.Fair || next.plan.ownLease
+	keepSuits := c.queue.kept == nil || next.mayKeep()
+	return sameKind && exclusive && keepSuits && !needsOwnGrant
 }
 
 // errExited is the result of a release that has not returned, so that it is repeated in the background.
@@ -106,19 +120,21 @@ var errExited = errors.New("guard: the release called runtime.Goexit")
 // keepOrRelease tries to keep the lease if toKeep is set. Otherwise, or if that fails, it releases the lease and lets
 // the next call of the queue ask. It takes Guard.mu itself.
 func (c *call) keepOrRelease(l *Lease, now time.Time, toKeep bool) (err error) {
-	g, kept, handedOn := c.guard, false, false
+	g, kept, handedOff := c.guard, false, false
 	g.mu.Lock()
 	err = errExited
 	defer func() {
 		if !kept {
 			c.vacate(l, now, err)
 		}
-		if g.mu.Unlock(); handedOn {
+		g.mu.Unlock()
+		if handedOff {
 			c.reportHandOff()
 		}
 	}()
 	if toKeep {
-		if kept, handedOn = c.renewToKeep(*l, now); kept {
+		kept, handedOff = c.renewToKeep(*l, now)
+		if kept {
 			return nil
 		}
 	}
@@ -130,13 +146,13 @@ func (c *call) keepOrRelease(l *Lease, now time.Time, toKeep bool) (err error) {
 }
 
 // renewToKeep renews the lease of c, whose work is done, instead of releasing it. kept means that the store has
-// confirmed this and no other process wants the name. handedOn means that the next call of the queue has the lease
+// confirmed this and no other process wants the name. handedOff means that the next call of the queue has the lease
 // already. It asks for at most KeptTTL, since a process may die while it keeps a name. The renewer asks for the full
 // TTL if later work takes longer.
 //
 // An answer may come so late that others have had the name meanwhile. The lease is not kept then, since the first third
 // of its new term is over. Guard.mu is held, except during the request.
-func (c *call) renewToKeep(lease Lease, now time.Time) (kept, handedOn bool) {
+func (c *call) renewToKeep(lease Lease, now time.Time) (kept, handedOff bool) {
 	g, q := c.guard, c.queue
 	ctx, cancel := context.WithTimeout(c.values(), c.answerWithin(&lease, now, time.Now()))
 	defer cancel()
@@ -151,7 +167,7 @@ func (c *call) renewToKeep(lease Lease, now time.Time) (kept, handedOn bool) {
 	c.lease = lease
 	g.noteStreak(q.name, streak{lease.Token, keepFrom})
 	q.keepFor(renew.Term{Asked: asked, Until: lease.Until}, lease.Wanted)
-	switch f, _ := c.leaseFacts(false).action(); f {
+	switch action, _ := c.leaseFacts(false).action(); action {
 	case actionHandOff:
 		q.handOff(c, q.first(), q.kept.term)
 		return true, true
@@ -190,7 +206,8 @@ func (c *call) releaseAgain(l *Lease, began time.Time, err error) (sent time.Tim
 		sent = time.Now()
 		ctx, cancel := context.WithTimeout(c.listenForWaiters(c.values()), c.answerWithin(l, began, sent))
 		err = c.guard.store.Release(ctx, l.withCoolDownLeft(began))
-		if cancel(); errors.Is(err, ErrLost) && !forced(err) {
+		cancel()
+		if errors.Is(err, ErrLost) && !forced(err) {
 			return sent, errors.Join(errRepeated, err)
 		}
 	}

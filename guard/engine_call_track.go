@@ -71,7 +71,8 @@ func (c *call) untrack() {
 	if c.phase == phaseDone {
 		return
 	}
-	if c.propagateTroubles(); c.aborted != nil { // The work's own result is unknown here.
+	c.propagateTroubles()
+	if c.aborted != nil { // The work's own result is unknown here.
 		c.noteTrouble(c.aborted)
 	}
 	c.moveTo(phaseDone)

@@ -117,6 +117,9 @@ func (g *core) addQueue(q *queue) {
 	delete(g.alone, q.name)
 }
 
+// removeQueue forgets a queue that has no holder and no waiting call. Guard.mu is held.
+func (g *core) removeQueue(q *queue) { delete(g.queues, q.name) }
+
 // addWorking lists c as working. It and removeWorking take constant time, and far less of it than a map would.
 // Guard.mu is held.
 func (g *core) addWorking(c *call) {

@@ -82,6 +82,9 @@ func (g *core) reachFloor(name string, granted fence.Token) {
 	}
 }
 
+// dropFloor forgets a floor that the store has refused. Guard.mu is held.
+func (g *core) dropFloor(name string) { delete(g.floors, name) }
+
 // streak counts the consecutive short calls for a name, with no holder in another process between them.
 type streak struct {
 	lastToken fence.Token // It is the token of the last call's lease.
@@ -90,19 +93,19 @@ type streak struct {
 
 // countStreak adds c to the streak of its name, and returns the streak's length. Guard.mu is held.
 func (g *core) countStreak(c *call) int {
-	r := g.streaks[c.name]
-	if r.lastToken == c.lease.Token { // The calls of one grant count once.
-		return r.n
+	s := g.streaks[c.name]
+	if s.lastToken == c.lease.Token { // The calls of one grant count once.
+		return s.n
 	}
-	if r.lastToken != c.lease.Mark {
-		r.n = 0
+	if s.lastToken != c.lease.Mark {
+		s.n = 0
 	}
-	g.noteStreak(c.name, streak{c.lease.Token, r.n + 1})
-	return r.n + 1
+	g.noteStreak(c.name, streak{c.lease.Token, s.n + 1})
+	return s.n + 1
 }
 
 // noteStreak stores the streak of name, and forgets that of another name if there are too many. Guard.mu is held.
-func (g *core) noteStreak(name string, r streak) {
+func (g *core) noteStreak(name string, s streak) {
 	for other := range g.streaks {
 		if len(g.streaks) < maxKept {
 			break
@@ -112,5 +115,8 @@ func (g *core) noteStreak(name string, r streak) {
 	if g.streaks == nil {
 		g.streaks = map[string]streak{}
 	}
-	g.streaks[name] = r
+	g.streaks[name] = s
 }
+
+// endStreak lets the count for name begin again. Guard.mu is held.
+func (g *core) endStreak(name string) { delete(g.streaks, name) }

@@ -90,7 +90,8 @@ func (g *core) refuseLocked(s stage) {
 		}
 		for e := q.waiting.Front(); e != nil; {
 			c := e.Value.(*call)
-			if e = e.Next(); c.barred() {
+			e = e.Next()
+			if c.barred() {
 				q.withdraw(c, c.closedError())
 			}
 		}

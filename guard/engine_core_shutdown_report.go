@@ -107,7 +107,8 @@ func (l *workList) withOther(names []string) []string {
 func listNames(names []string) string {
 	const most = 10
 	slices.Sort(names)
-	if names = slices.Compact(slices.Clone(names)); len(names) > most {
+	names = slices.Compact(slices.Clone(names))
+	if len(names) > most {
 		return fmt.Sprintf("%q and %d more", names[:most], len(names)-most)
 	}
 	return fmt.Sprintf("%q", names)

@@ -56,13 +56,13 @@ func (g *core) admit(ctx context.Context, r *Request, sent time.Time) (l Lease, 
 // retryRequest repeats a request about name until it is answered, for 30 s at most. The time limit of
 // an attempt doubles whenever it is reached, so a slow link works and a lost request costs little.
 func (g *core) retryRequest(ctx context.Context, name string, request func(context.Context) error) error {
-	limit, rest := 2*g.health.Limit(tryLimit/2), 20*time.Millisecond // A request may take several round trips.
+	limit, delay := 2*g.health.Limit(tryLimit/2), 20*time.Millisecond // A request may take several round trips.
 	if store, ok := As[requestLimiter](g.store); ok {
 		limit = max(limit, store.RequestLimit())
 	}
 	var last error
 	began := time.Now()
-	for end := began.Add(outageLimit); ctx.Err() == nil; rest = min(2*rest, time.Second/2) {
+	for end := began.Add(outageLimit); ctx.Err() == nil; delay = min(2*delay, time.Second/2) {
 		if !time.Now().Before(end) {
 			return g.outage(name, began, last)
 		}
@@ -83,7 +83,7 @@ func (g *core) retryRequest(ctx context.Context, name string, request func(conte
 			return err
 		default:
 			last = moreSpecific(last, err)
-			pause(ctx, min(rest, time.Until(end)))
+			pause(ctx, min(delay, time.Until(end)))
 		}
 	}
 	if last != nil || errors.Is(ctx.Err(), context.DeadlineExceeded) && g.health.Unanswered(ctx, name, began, tryLimit) {

@@ -51,7 +51,8 @@ func (g *core) unwatch(c *call) bool {
 
 // sweepAt sets the timer, which ends all requests that are late by then.
 func (g *core) sweepAt(next time.Time) {
-	if g.next = next; g.timer != nil {
+	g.next = next
+	if g.timer != nil {
 		g.timer.Reset(time.Until(next))
 		return
 	}
@@ -62,7 +63,8 @@ func (g *core) sweepAt(next time.Time) {
 			g.flights[0].flight.late = true
 			g.unwatch(g.flights[0])
 		}
-		if g.next = (time.Time{}); len(g.flights) > 0 {
+		g.next = time.Time{}
+		if len(g.flights) > 0 {
 			g.sweepAt(g.flights[0].flight.deadline)
 		}
 	})

@@ -266,7 +266,7 @@ func (q *queue) serveNext() {
 	q.holder = nil
 	q.stopKeeping()
 	if q.waiting.Len() == 0 {
-		delete(q.core.queues, q.name)
+		q.core.removeQueue(q)
 		q.abandonRequest()
 		return
 	}

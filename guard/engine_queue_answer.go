@@ -69,7 +69,7 @@ func (q *queue) interpret(ctx context.Context, got grant, err error) error {
 	_, namesHolder := errors.AsType[*HeldError](err)
 	switch {
 	case q.acquisition.request.Floor != 0 && errors.Is(err, ErrInvalid): // It is further ahead of the clock than the store allows.
-		delete(q.core.floors, q.name)
+		q.core.dropFloor(q.name)
 		return ErrLost
 	case err != nil && errors.Is(context.Cause(ctx), errSilent):
 		return q.core.outage(q.name, asked, nil)
@@ -159,10 +159,10 @@ func (q *queue) announce() {
 // announceHolder dismisses the calls that wait no longer for a holder, and wakes the other listeners.
 func (q *queue) announceHolder(held *HeldError) {
 	q.applyMaxWaiters(held)
-	mayLetGo := held.Kept && q.requests.answered == 1 // The holder has only now learnt that its lease is wanted.
+	mayRelease := held.Kept && q.requests.answered == 1 // The holder has only now learnt that its lease is wanted.
 	q.eachListener(func(c *call) {
 		switch {
-		case c.givesUpAfter(held) && !mayLetGo:
+		case c.givesUpAfter(held) && !mayRelease:
 			q.dismiss(c, c.errorFor(held))
 		case c.waiter.isScheduleOver():
 			q.withdrawIfExhausted(c)

@@ -80,7 +80,8 @@ func (q *queue) sendBatch(ctx context.Context, requests []Request) {
 	all.Wait()
 	q.core.mu.Lock()
 	defer q.core.mu.Unlock()
-	if q.permits = min(q.permits+granted, maxPermits); granted < len(requests) {
+	q.permits = min(q.permits+granted, maxPermits)
+	if granted < len(requests) {
 		q.permits = 0
 	}
 }
@@ -92,7 +93,8 @@ func (q *queue) admitFirst(r Request, g grant) bool {
 	if c == nil || g.lease.Places == 0 || g.term.Over(renew.Now()) {
 		return false
 	}
-	if r.Queue = c.queues(); !c.wants(r) {
+	r.Queue = c.queues()
+	if !c.wants(r) {
 		return false
 	}
 	q.dismiss(c, nil)

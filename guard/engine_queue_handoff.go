@@ -39,19 +39,19 @@ type leaseFacts struct {
 }
 
 // action chooses what happens to the lease. It also reports whether the request for that may outlast the call.
-func (e leaseFacts) action() (f leaseAction, background bool) {
-	reuse := !e.private && !e.shared && !e.renewed && !e.closing
-	keep := reuse && e.mayKeep && !e.panicked
+func (f leaseFacts) action() (_ leaseAction, background bool) {
+	reuse := !f.private && !f.shared && !f.renewed && !f.closing
+	keep := reuse && f.mayKeep && !f.panicked
 	// The queue does not track permits, so the next call would be refused by an unreleased one.
-	background = e.async && !e.panicked && !e.private && !e.shared
+	background = f.async && !f.panicked && !f.private && !f.shared
 	switch {
-	case e.lost:
+	case f.lost:
 		return actionUndo, true
-	case reuse && e.reusable && e.suitsNext:
+	case reuse && f.reusable && f.suitsNext:
 		return actionHandOff, false
-	case keep && e.reusable && e.kept && !e.waiting:
+	case keep && f.reusable && f.kept && !f.waiting:
 		return actionKeepIdle, false
-	case keep && e.hot:
+	case keep && f.hot:
 		return actionRenewToKeep, background
 	}
 	return actionRelease, background

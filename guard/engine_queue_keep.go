@@ -40,7 +40,7 @@ func (q *queue) hot(c *call) bool {
 	g := q.core
 	switch {
 	case c.ended-c.waited >= keepShort || c.lease.Waiters:
-		delete(g.streaks, q.name)
+		g.endStreak(q.name)
 		return false
 	case q.kept != nil:
 		return !q.kept.wanted && g.floors[q.name] == 0
@@ -66,10 +66,7 @@ func (q *queue) keepIdle(c *call) {
 	k.idle, k.until = true, time.Now().Add(c.guard.policy.keep)
 	if k.nextCheck.IsZero() || k.until.Before(k.nextCheck) {
 		k.nextCheck = k.until
-		select {
-		case k.freed <- struct{}{}:
-		default:
-		}
+		notify(k.freed)
 	}
 }
 
@@ -146,7 +143,7 @@ func (q *queue) releaseKept() {
 // rarely would cost three requests for each call, and a process that polls might never find it free.
 func (q *queue) stopKeeping() {
 	if q.kept != nil {
-		delete(q.core.streaks, q.name)
+		q.core.endStreak(q.name)
 		close(q.kept.over)
 		q.core.kept--
 		q.kept = nil

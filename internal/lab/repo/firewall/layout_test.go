@@ -46,7 +46,7 @@ var (
 		"waiter": "queue.pollUntil",
 		"queue": `call.asyncRelease call.ended call.firstToken call.handOffs call.lease call.waiter demand.atOnce demand.attempts
 			observation.blocked observation.blocker observation.holder observation.reported observation.successor
-			waiter.err waiter.extraFor waiter.position core.floors core.kept core.queues core.scheduled core.streaks`,
+			waiter.err waiter.extraFor waiter.position core.kept core.scheduled`,
 	}
 )
 
@@ -117,11 +117,8 @@ func TestAFieldOfTheEngineIsAssignedByItsOwner(t *testing.T) {
 	found := map[string][]string{}
 	for _, id := range g.assignedFields() {
 		field := g.uses[id]
-		if field == nil {
-			continue
-		}
 		writer, owner := ownerOf(g.fileOf(id)), ownerOf(g.fileOf(field))
-		if owner == "" || writer == owner {
+		if writer == owner {
 			continue
 		}
 		found[writer] = append(found[writer], g.names[field])
@@ -139,11 +136,12 @@ func TestEachTestFileOfGuardIsNamedAfterASourceFile(t *testing.T) {
 	for _, path := range guardSources(t) {
 		stems = append(stems, strings.TrimSuffix(filepath.Base(path), ".go"))
 	}
+	stems = slices.DeleteFunc(stems, func(stem string) bool { return stem == "engine" }) // It would allow any engine_*.
 	tests, err := filepath.Glob(root + "/guard/*_test.go")
 	require.NoError(t, err)
 	require.NotEmpty(t, tests)
 	for _, test := range tests {
-		assert.Regexp(t, "^("+strings.Join(stems, "|")+")_", filepath.Base(test))
+		assert.Regexp(t, `^engine_(internal_)?test\.go$|^(`+strings.Join(stems, "|")+")_", filepath.Base(test))
 	}
 }
 
@@ -160,21 +158,34 @@ func (g *guardPackage) fileOf(at interface{ Pos() token.Pos }) string {
 	return filepath.Base(g.fset.Position(at.Pos()).Filename)
 }
 
-// assignedFields returns each field that a statement assigns, counts or deletes from.
+// assignedFields returns each field of the main types' files that a statement assigns, counts, clears or deletes from.
 func (g *guardPackage) assignedFields() (fields []*ast.Ident) {
 	for _, file := range g.files {
 		for node := range ast.Preorder(file) {
 			for _, target := range targetsOf(node) {
-				if element, ok := target.(*ast.IndexExpr); ok {
-					target = element.X
-				}
-				if selector, ok := target.(*ast.SelectorExpr); ok {
-					fields = append(fields, selector.Sel)
+				if field := g.ownedField(target); field != nil {
+					fields = append(fields, field)
 				}
 			}
 		}
 	}
 	return fields
+}
+
+// ownedField returns the last field in target that has an owner, or nil. So c.lease.TTL counts as c.lease.
+func (g *guardPackage) ownedField(target ast.Expr) *ast.Ident {
+	switch e := ast.Unparen(target).(type) {
+	case *ast.IndexExpr:
+		return g.ownedField(e.X)
+	case *ast.StarExpr:
+		return g.ownedField(e.X)
+	case *ast.SelectorExpr:
+		if field := g.uses[e.Sel]; field != nil && ownerOf(g.fileOf(field)) != "" {
+			return e.Sel
+		}
+		return g.ownedField(e.X)
+	}
+	return nil
 }
 
 func targetsOf(node ast.Node) []ast.Expr {
@@ -184,7 +195,7 @@ func targetsOf(node ast.Node) []ast.Expr {
 	case *ast.IncDecStmt:
 		return []ast.Expr{n.X}
 	case *ast.CallExpr:
-		if types.ExprString(n.Fun) == "delete" {
+		if name := types.ExprString(n.Fun); name == "delete" || name == "clear" {
 			return n.Args[:1]
 		}
 	}
@@ -216,7 +227,8 @@ func checkGuard(t *testing.T) *guardPackage {
 		require.NoError(t, err)
 		g.files = append(g.files, file)
 	}
-	config := types.Config{Importer: importer.ForCompiler(g.fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })}
+	open := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
+	config := types.Config{Importer: importer.ForCompiler(g.fset, "gc", open)}
 	g.Package, err = config.Check(module+"/guard", g.fset, g.files, &types.Info{Uses: g.uses})
 	require.NoError(t, err)
 	maps.DeleteFunc(g.uses, func(_ *ast.Ident, object types.Object) bool { return object.Pkg() != g.Package })
