@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// These tests check the rules of "The files of guard" in docs/architecture.md. A file's name says which apply to it.
+// These tests check the rules of "Where code goes" in guard/internal/README.md. A file's name says which apply to it.
 
 var (
 	// ownerFile matches the files of the engine's four main types.
@@ -77,9 +77,9 @@ func TestEachDeclarationOfGuardStandsInItsFile(t *testing.T) {
 			file := g.fileOf(method)
 			if inEngine(home) {
 				assert.Equal(t, ownerOf(home), ownerOf(file), "%s has %s.%s, whose type is in %s", file, name, method.Name(), home)
-			} else {
-				assert.False(t, inEngine(file) && method.Exported(), "%s exports %s.%s", file, name, method.Name())
 			}
+			reachesUsers := !inEngine(home) || name == "core" // Guard embeds core.
+			assert.False(t, inEngine(file) && reachesUsers && method.Exported(), "%s exports %s.%s", file, name, method.Name())
 		}
 	}
 }
