@@ -17,7 +17,7 @@ import (
 //
 //   - A [core] is what the Guards of one New share: the store, the mutex, and the lists of calls and queues.
 //   - A [call] is one use of a lock. Begin with engine_call_fastpath.go.
-//   - A [queue] has the calls of this process that want one name, and asks the store for them.
+//   - A [queue] has the calls of one core that want one name, and asks the store for them.
 //   - A [waiter] decides when a queued call asks again, and when it gives up.
 //
 // This file has the values and helpers that any file of the package may use.

@@ -68,6 +68,12 @@ type call struct {
 // exit is how the work of a call has ended.
 type exit int8
 
+const (
+	exitNone      exit = iota // The work has not returned. If it has ended, it has panicked or called runtime.Goexit.
+	exitReturned              // It has returned an error, or a result that the call does not know.
+	exitSucceeded             // It has returned nil.
+)
+
 // exitOf returns the exit of work that has returned err.
 func exitOf(err error) exit {
 	if err != nil {
@@ -105,7 +111,8 @@ func (c *call) ensureQueue() *queue {
 	return c.queue
 }
 
-// leave is the last step of a call whose work has run. Close no longer waits for c afterwards.
+// leave is the last step of a call whose work has run. Close no longer waits for c afterwards. It takes Guard.mu
+// itself.
 func (c *call) leave() {
 	g := c.guard
 	g.mu.Lock()
@@ -114,8 +121,9 @@ func (c *call) leave() {
 	g.leaveLocked()
 }
 
-// giveUp is the last step of a call that [acquire] does not return. That call is usually refused or passed over. But
-// it may still be asking, waiting or holding if an observer or a layer has called runtime.Goexit, as a failing test does.
+// giveUp is the last step of a call that [acquire] does not return. That call is usually refused or passed over. But it
+// may still be asking, waiting or holding if an observer or a layer has called runtime.Goexit, as a failing test does.
+// It takes Guard.mu itself.
 func (c *call) giveUp() {
 	c.cancel(nil)
 	g := c.guard
@@ -147,9 +155,3 @@ func (c *call) giveUp() {
 	g.removeWorking(c)
 	g.leaveLocked()
 }
-
-const (
-	exitNone      exit = iota // The work has not returned. If it has ended, it has panicked or called runtime.Goexit.
-	exitReturned              // It has returned an error, or a result that the call does not know.
-	exitSucceeded             // It has returned nil.
-)

@@ -27,7 +27,7 @@ func (c *call) lostError() error {
 	return fmt.Errorf("%w: %q was released", ErrLost, c.name)
 }
 
-// setCoolDown keeps c's name taken for d after the work.
+// setCoolDown keeps c's name taken until d ends, even after the work.
 func (c *call) setCoolDown(d *coolDown) {
 	c.guard.mu.Lock()
 	defer c.guard.mu.Unlock()

@@ -102,8 +102,8 @@ func originOf(ctx context.Context) *call {
 	return c
 }
 
-// values returns the parent context of the requests after c's work, which do not end with the caller's context. Once
-// the call has returned they get none of its values either, since the caller may reuse it for something else.
+// values returns the parent context of the requests after c's work, which do not end with the caller's context. A
+// background release gets none of its values either, since the caller may reuse it once the call has returned.
 func (c *call) values() context.Context {
 	if c.asyncRelease {
 		return untraced.Background

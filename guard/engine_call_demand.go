@@ -22,7 +22,7 @@ type demand struct {
 
 	// Guard.mu protects these. They no longer change once the call works or is refused.
 	wait     time.Duration // The call waits this long for a holder to leave: -1 is no limit, and 0 is not at all.
-	atOnce   bool          // A refusal is no timeout: the queue has turned the call away, or [demand.waitForKeeper] has set wait.
+	atOnce   bool          // Its ErrHeld counts as a refusal and not as a timeout, see [queue.join] and [demand.waitForKeeper].
 	attempts int32         // This many requests were sent for the call.
 }
 

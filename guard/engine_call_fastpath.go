@@ -8,11 +8,11 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
-// This file is the life of a call whose lock is free, from top to bottom: the call enters the name,
-// asks the store, runs the work and releases. All of that happens on the caller's goroutine, and
-// without a queue. It starts no timer either, unless the caller has set a wait limit or MaxHold.
+// This file is the life of a call whose lock is free, from top to bottom: the call enters the name, asks the store,
+// runs the work and releases. All of that happens on the caller's goroutine, and without a queue. It starts no timer
+// either, unless the caller has set a wait limit or MaxHold.
 //
-// Every call starts here. A second caller, a refusal, an error or silence gives the name a queue (see
+// Every call for a lock starts here. A second caller, a refusal, an error or silence gives the name a queue (see
 // [call.ensureQueue]), and the call goes on in engine_call_wait.go and engine_call_release.go.
 
 // acquire returns a call that has its lease. If it fails, the observers have been notified.
@@ -74,7 +74,8 @@ func (c *call) endRefused(cause error) error {
 	return err
 }
 
-// take returns nil once c's work can begin. If c forfeits a lease before that, it enters again.
+// take returns nil once c's work can begin. If c forfeits a lease before that, it enters again. It takes Guard.mu
+// itself.
 func (c *call) take(now renew.Moment) error {
 	c.guard.mu.Lock()
 	defer c.guard.mu.Unlock()
@@ -184,7 +185,8 @@ func (c *call) finish(workErr error) (err error) {
 }
 
 // releaseAlone ends c's work, releases the lease and leaves the name. It does nothing and returns false unless the only
-// possible [leaseAction] is a release that c waits for. stood says whether the lease has lasted until now.
+// possible [leaseAction] is a release that c waits for. stood says whether the lease has lasted until now. It takes
+// Guard.mu itself.
 func (c *call) releaseAlone(now time.Time, stood bool) (alone bool, err error) {
 	g, p := c.guard, &c.guard.policy
 	g.mu.Lock()

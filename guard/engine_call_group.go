@@ -13,7 +13,7 @@ import (
 type group struct {
 	calls  map[string]*call // It has the calls by name, and is complete before the work begins.
 	last   *call            // The work runs with this call's context. It is nil until the work begins.
-	cancel func(error)      // It ends the work when one of the leases is lost
+	cancel func(error)      // It ends the work when one of the leases is lost.
 
 	lost context.Context // It is [nest.lost] for any of the leases.
 	lose context.CancelCauseFunc

@@ -160,24 +160,24 @@ func (c *call) recordTrouble(key innerKey, t trouble) {
 	}
 }
 
-// makeUp clears a trouble inside c's work and all work around it, since the call by has succeeded. That call must have
-// begun after the trouble, or be the one that had it. c and by may be nil.
-func (c *call) makeUp(key innerKey, began time.Time, by *call) {
-	c.clearTrouble(key, began, by)
-	c.clearOutage(key, began, by)
+// makeUp clears a trouble inside c's work and all work around it, since an inner call has succeeded. That call must
+// have begun after the trouble, or be the one that had it. c and inner may be nil.
+func (c *call) makeUp(key innerKey, began time.Time, inner *call) {
+	c.clearTrouble(key, began, inner)
+	c.clearOutage(key, began, inner)
 }
 
 // clearOutage is makeUp for a call that the store has answered, whatever becomes of its work.
-func (c *call) clearOutage(key innerKey, began time.Time, by *call) {
+func (c *call) clearOutage(key innerKey, began time.Time, inner *call) {
 	key.outage = true
-	c.clearTrouble(key, began, by)
+	c.clearTrouble(key, began, inner)
 }
 
-func (c *call) clearTrouble(key innerKey, began time.Time, by *call) {
+func (c *call) clearTrouble(key innerKey, began time.Time, inner *call) {
 	for ; c != nil; c = c.outer {
 		if n := c.nest.Load(); n != nil {
 			n.mu.Lock()
-			if t := n.troubles[key]; !began.Before(t.at) || by != nil && t.of == by {
+			if t := n.troubles[key]; !began.Before(t.at) || inner != nil && t.of == inner {
 				delete(n.troubles, key)
 			}
 			n.mu.Unlock()

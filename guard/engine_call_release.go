@@ -147,8 +147,8 @@ func (c *call) keepOrRelease(l *Lease, now time.Time, toKeep bool) (err error) {
 
 // renewToKeep renews the lease of c, whose work is done, instead of releasing it. kept means that the store has
 // confirmed this and no other process wants the name. handedOff means that the next call of the queue has the lease
-// already. It asks for at most KeptTTL, since a process may die while it keeps a name. The renewer asks for the full
-// TTL if later work takes longer.
+// already. This renewal asks for at most KeptTTL, since a process may die while it keeps a name. The renewer asks for
+// the full TTL if later work takes longer.
 //
 // An answer may come so late that others have had the name meanwhile. The lease is not kept then, since the first third
 // of its new term is over. Guard.mu is held, except during the request.

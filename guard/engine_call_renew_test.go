@@ -12,31 +12,6 @@ import (
 	"github.com/holdfast-go/holdfast/guard/memstore"
 )
 
-func TestGrantThatArrivesTooLateIsUndoneAndAskedAgain(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		store := newFaults()
-		slow := true
-		store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
-			sent := time.Now()
-			l, err := store.Store.Acquire(ctx, r)
-			if slow {
-				time.Sleep(r.TTL)
-				slow = false
-			}
-			l.Since, l.Until = sent, guard.Until(sent, r.TTL)
-			return l, err
-		}
-		g := newGuard(t, store, guard.TTL(time.Second))
-		err := guard.Do(t.Context(), g.Name("a"), func(ctx context.Context) error {
-			assert.NoError(t, ctx.Err())
-			return nil
-		})
-		require.NoError(t, err)
-		require.NoError(t, g.Close(t.Context()))
-		assert.True(t, free(t, store, "a"))
-	})
-}
-
 func TestRenewalEveryThirdOfTheTTL(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		store := newFaults()
@@ -119,38 +94,6 @@ func TestSilentRenewalIsFollowedByAnother(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, g.Close(t.Context()), "the hanging renewal ended with the hold")
 	})
-}
-
-// The answer comes in the moment in which the Guard gives up on it.
-func TestAnAnswerInTheLastMomentIsAGrant(t *testing.T) {
-	bad := 0
-	for range 200 {
-		bubble(t, func(t *testing.T) {
-			f := newFaults()
-			f.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
-				time.Sleep(10 * time.Second)
-				return f.Store.Acquire(context.WithoutCancel(ctx), r)
-			}
-			g := newGuard(t, f, guard.TTL(time.Minute))
-			err := guard.Do(t.Context(), g.Name("a"), func(ctx context.Context) error {
-				select {
-				case <-ctx.Done():
-					return context.Cause(ctx)
-				case <-time.After(time.Second):
-					return nil
-				}
-			})
-			if err != nil {
-				if bad++; bad == 1 {
-					t.Log(err)
-				}
-			}
-			require.NoError(t, g.Close(t.Context()))
-		})
-	}
-	if bad > 0 {
-		t.Errorf("%d of 200 works were cancelled though their leases stood", bad)
-	}
 }
 
 type slowToWait struct{ recorder }

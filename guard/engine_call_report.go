@@ -20,7 +20,7 @@ type observation struct {
 	inner     chan struct{}  // In a group, it is closed after the end of the next inner call. It may be nil.
 
 	// Guard.mu protects these fields while the call waits or works.
-	holder    *HeldError // It is the last one that the call has met.
+	holder    *HeldError // It is the last holder that the call has met.
 	blocker   *Blocker
 	successor string // It is the trace of the call to which the lease was handed off.
 	blocked   int32  // It counts the calls of this process that the work has kept out.
@@ -141,6 +141,7 @@ func (c *call) holderTrace() string {
 	return c.trace()
 }
 
+// reportStale reports that a database has refused c's token. It takes Guard.mu itself.
 func (c *call) reportStale(err *fence.StaleError) {
 	if c.observed == nil {
 		return
@@ -195,7 +196,7 @@ func (c *call) reportHandOff() {
 	}
 }
 
-// reportEnd reports the end of a call that has had its lease.
+// reportEnd reports the end of a call that has had its lease. It takes Guard.mu itself.
 func (c *call) reportEnd(lost *LostError, releaseErr error) {
 	if c.observed == nil {
 		return

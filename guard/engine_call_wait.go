@@ -7,14 +7,15 @@ import (
 )
 
 // This file is the life of a call that has to wait, from top to bottom: it settles a first request that did not simply
-// succeed, sleeps until it gets the lease or has to give up, and then begins its work. It does all that on the
-// caller's goroutine. A call that is not the first for its name comes here through [queue.join].
+// succeed, sleeps until it gets the lease or has to give up, and then begins its work. It does all that on the caller's
+// goroutine. A call that is not the first for its name comes here through [queue.join].
 //
-// A queued call sends no request. Its [waiter] follows a schedule and books requests, which the queue sends for all
-// its calls (engine_queue_request.go). Guard.mu is held when a function other than sleep is called.
+// A queued call sends no request. Its [waiter] follows a schedule and books requests, which the queue sends for all its
+// calls (engine_queue_request.go). Guard.mu is held when a function other than sleep is called, and is unlocked while
+// the call waits.
 
-// settleFirst takes over from [call.ask] when the answer to the first request does not simply let
-// the work begin. If it returns nil, c has the lease or is first in the queue.
+// settleFirst takes over from [call.ask] when the answer to the first request does not simply let the work begin. If it
+// returns nil, c has the lease or was added at the front of the queue.
 func (c *call) settleFirst(ctx context.Context, got grant, answer error) (err error) {
 	g, q := c.guard, c.ensureQueue()
 	got, answer = q.settleOpener(ctx, c, got, answer)

@@ -163,8 +163,8 @@ func (g *core) offerRecheck() {
 	}
 }
 
-// recheckLeases renews the leases of owners now, so their work ends just as after a scheduled renewal.
-// It also stops keeping them, or the next call would begin under a lease that is gone.
+// recheckLeases renews the leases of owners now, so their work ends just as after a scheduled renewal. It also stops
+// keeping them, or the next call would begin under a lease that is gone. It takes Guard.mu itself.
 func (g *core) recheckLeases(owners []string) {
 	var leases []*renew.Lease
 	kept := map[*queue]*keptLease{}

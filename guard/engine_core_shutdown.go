@@ -11,7 +11,7 @@ import (
 )
 
 // This file stops a Guard, for the methods in shutdown.go. A shutdown refuses new work, waits for running work, cancels
-// what is left, and stops renewing. Each function takes Guard.mu itself unless it says otherwise.
+// what is left, and stops renewing. Guard.mu is not held when a function is called, unless it says otherwise.
 
 // stage says which calls a Guard accepts. It only rises.
 type stage int8

@@ -13,8 +13,8 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
-// This file sends requests to the store. It limits acquisitions, repeats the requests of operations, and normalizes the
-// store's errors and panics.
+// This file wraps the store. It limits acquisitions, repeats the requests of operations, and normalizes the store's
+// errors and panics.
 
 // admit sends a request for a lease, which was ready at sent. It refuses the request if the store cannot
 // renew the present leases in time, because one more would endanger work that is already running.

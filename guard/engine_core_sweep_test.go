@@ -90,3 +90,35 @@ func TestTheFirstReleaseHasAnOrdinaryDeadline(t *testing.T) {
 		require.NoError(t, g.Close(t.Context()))
 	})
 }
+
+// The answer comes in the moment in which the Guard gives up on it.
+func TestAnAnswerInTheLastMomentIsAGrant(t *testing.T) {
+	bad := 0
+	for range 200 {
+		bubble(t, func(t *testing.T) {
+			f := newFaults()
+			f.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+				time.Sleep(10 * time.Second)
+				return f.Store.Acquire(context.WithoutCancel(ctx), r)
+			}
+			g := newGuard(t, f, guard.TTL(time.Minute))
+			err := guard.Do(t.Context(), g.Name("a"), func(ctx context.Context) error {
+				select {
+				case <-ctx.Done():
+					return context.Cause(ctx)
+				case <-time.After(time.Second):
+					return nil
+				}
+			})
+			if err != nil {
+				if bad++; bad == 1 {
+					t.Log(err)
+				}
+			}
+			require.NoError(t, g.Close(t.Context()))
+		})
+	}
+	if bad > 0 {
+		t.Errorf("%d of 200 works were cancelled though their leases stood", bad)
+	}
+}

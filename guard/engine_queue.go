@@ -10,16 +10,16 @@ import (
 // This file follows a call through its queue, from top to bottom: it joins, leaves with an error or with the lease, and
 // makes way for the next call.
 
-// queue has the calls of this Guard that want one name, in order of arrival. Either one of them holds
-// the lease, or the store is being asked for the first. Guard.mu protects the fields, and is held when a
-// method is called that does not say otherwise.
+// queue has the calls of one core that want one name, in order of arrival. Either one of them holds the lease, or the
+// store is being asked for the first. Guard.mu protects the fields, and is held when a method is called that does not
+// say otherwise.
 //
-// A hand-off and an ordinary answer take the same time however many calls wait. They reach only the
-// listeners, and the other calls read the queue's state when they wake up.
+// A hand-off and an ordinary answer take the same time however many calls wait. They reach only the listeners, and the
+// other calls read the queue's state when they wake up.
 type queue struct {
 	core        *core
 	name        string
-	holder      *call        // It stays until its lease is released.
+	holder      *call        // It stays until a hand-off or serveNext, so usually throughout its release.
 	acquisition *acquisition // It is set while there is no holder.
 	kept        *keptLease   // It is the holder's lease, if that may outlast its work.
 	timeline    *timeline    // It is nil until an observed call has waited.
@@ -130,15 +130,15 @@ func (q *queue) refusal(c *call) *HeldError {
 	return q.knownHolder(&c.demand)
 }
 
-// add makes c a waiting call. The requests that are counted in the argument before are not its attempts.
-func (q *queue) add(c *call, before requestCount, inFront bool) {
+// add makes c a waiting call. The requests that atJoin counts are not its attempts.
+func (q *queue) add(c *call, atJoin requestCount, inFront bool) {
 	ahead := q.waiters()
 	if q.acquisition != nil && q.acquisition.opener != nil { // The opener may still go in front.
 		ahead++
 	}
 	q.limited = q.limited || c.exceedsMaxWaiters(ahead)
 
-	w := newWaiter(&c.demand, q, before)
+	w := newWaiter(&c.demand, q, atJoin)
 	c.waiter = w
 	c.moveTo(phaseQueued)
 	if inFront {

@@ -141,3 +141,28 @@ func TestAnswerToTheOwnerBeforeCounts(t *testing.T) {
 		require.NoError(t, g.Close(t.Context()))
 	})
 }
+
+func TestGrantThatArrivesTooLateIsUndoneAndAskedAgain(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		slow := true
+		store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+			sent := time.Now()
+			l, err := store.Store.Acquire(ctx, r)
+			if slow {
+				time.Sleep(r.TTL)
+				slow = false
+			}
+			l.Since, l.Until = sent, guard.Until(sent, r.TTL)
+			return l, err
+		}
+		g := newGuard(t, store, guard.TTL(time.Second))
+		err := guard.Do(t.Context(), g.Name("a"), func(ctx context.Context) error {
+			assert.NoError(t, ctx.Err())
+			return nil
+		})
+		require.NoError(t, err)
+		require.NoError(t, g.Close(t.Context()))
+		assert.True(t, free(t, store, "a"))
+	})
+}

@@ -15,15 +15,15 @@ import (
 
 // This file is how a queue asks the store, from top to bottom. After [call.settleFirst] a goroutine of the queue's own
 // takes over, so that a call that gives up cancels nobody else's request. It pauses until a request is due, sends it
-// for the first call, and passes the answer on (engine_queue_answer.go). Guard.mu is held, except during a pause or
-// a request.
+// for the first call, and passes the answer on (engine_queue_answer.go). Guard.mu is held when a function other than
+// serve is called, and is unlocked for a pause or a request.
 
 // acquisition is what a queue has asked of the store, and what the store has answered, since its last grant.
 type acquisition struct {
 	opener        *call       // This call was alone, and its first request is not settled. It has no position yet.
 	releasedToken fence.Token // This was the token of the last holder in this process.
 
-	request  Request // It is the last one, and has no Owner if the next one needs a new owner.
+	request  Request // It is the last request, and has no Owner if the next one needs a new owner.
 	known    bool    // The store may know that owner.
 	inFlight bool
 	sentAt   time.Time

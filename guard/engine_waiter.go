@@ -26,9 +26,9 @@ type waiter struct {
 	schedules *schedules   // It is nil for the default back-off, which the queue runs for all such calls.
 }
 
-// newWaiter returns a waiter without a position. It ignores the requests that are counted in the argument before.
-func newWaiter(d *demand, q *queue, before requestCount) *waiter {
-	return &waiter{demand: d, queue: q, notified: make(chan struct{}, 1), before: before, schedules: newSchedules(d)}
+// newWaiter returns a waiter without a position. It ignores the requests that atJoin counts.
+func newWaiter(d *demand, q *queue, atJoin requestCount) *waiter {
+	return &waiter{demand: d, queue: q, notified: make(chan struct{}, 1), before: atJoin, schedules: newSchedules(d)}
 }
 
 func (w *waiter) isQueued() bool { return w.position != nil }

@@ -2,8 +2,8 @@ package guard
 
 import "time"
 
-// This file has the time limit of a wait, and the evidence from which [queue.waitError] makes its error. The last three
-// functions apply the same limits to a call that an overloaded queue has passed over. Guard.mu is held.
+// This file has the time limit of a wait, and the evidence from which [queue.waitError] makes its error. It also serves
+// [call.awaitLimit], in which a call that was passed over waits outside the queue. Guard.mu is held.
 
 // waitLimit returns when w gives up whatever its schedule says, or zero if it has no such limit. That is the caller's
 // own wait limit, or else outageLimit into an outage that neither a deadline nor WaitBy bounds.

@@ -9,6 +9,8 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/undo"
 )
 
+// This file has the methods that stop a Guard. The stages of a shutdown are in engine_core_shutdown.go.
+
 // Close closes g and all Guards that were made of the same [New]. It refuses new calls and
 // ends waiting ones, both with [ErrClosed], also inside running work. It waits until that work has
 // ended and released its locks. It cancels nothing, not even a leader's term: to stop a service,
