@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -192,59 +191,36 @@ func TestTheContextOfAReleaseEnds(t *testing.T) {
 	})
 }
 
-// pooledContext counts the reads of its values. Like a *gin.Context, it belongs to another request after its call.
-type pooledContext struct {
-	context.Context
-	reads atomic.Int32
-}
+type callerKey struct{}
 
-func (p *pooledContext) Value(key any) any {
-	p.reads.Add(1)
-	return p.Context.Value(key)
-}
-
-// A waiter gives up while the answer to its request is on the way, and another one waits behind it.
-func TestNoRequestIsBuiltFromACallThatHasReturned(t *testing.T) {
-	const trip = 10 * time.Millisecond
-	for answer, tc := range map[string]struct {
-		retires bool
-		wait    time.Duration
-	}{
-		"a grant":         {wait: trip},
-		"a retired owner": {retires: true, wait: 2 * trip},
-	} {
-		t.Run(answer, func(t *testing.T) {
-			bubble(t, func(t *testing.T) {
-				f := newFaults()
-				var retire atomic.Bool
-				f.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
-					defer time.Sleep(trip)
-					if retire.Swap(false) {
-						assert.NoError(t, f.Store.Release(ctx, guard.Lease{Request: r}))
-					}
-					return f.Store.Acquire(ctx, r)
-				}
-				g, held := newGuard(t, f), rival(t, f.Store, "x", time.Minute)
-				request, hangUp := context.WithCancel(t.Context())
-				pooled := &pooledContext{Context: request}
-				go func() {
-					assert.ErrorIs(t, guard.Do(pooled, g.Name("x"), nothing), context.Canceled)
-					pooled.reads.Store(0)
-				}()
-				synctest.Wait()
-
-				released := time.Now().Add(5 * trip)
-				time.AfterFunc(time.Until(released), func() {
-					retire.Store(tc.retires)
-					assert.NoError(t, f.Store.Release(t.Context(), held))
-					time.Sleep(trip / 2)
-					hangUp()
-				})
-				require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
-				assert.Equal(t, tc.wait, time.Since(released), "the wait of the next call")
-				require.NoError(t, g.Close(t.Context()))
-				assert.Zero(t, pooled.reads.Load())
-			})
-		})
-	}
+// Clients and layers read a request's deadline, derive contexts from it, and tell a timeout from a cancellation.
+func TestTheFirstReleaseHasAnOrdinaryDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var request, derived context.Context
+		f := newFaults()
+		f.release = func(ctx context.Context, l guard.Lease) error {
+			if request != nil {
+				return f.Store.Release(ctx, l)
+			}
+			child, stop := context.WithTimeout(ctx, time.Hour)
+			defer stop()
+			request, derived = ctx, child
+			assert.NoError(t, ctx.Err())
+			return hang(child)
+		}
+		g := newGuard(t, f)
+		ctx, cancel := context.WithCancelCause(context.WithValue(t.Context(), callerKey{}, "caller"))
+		defer cancel(nil)
+		began := time.Now()
+		require.NoError(t, guard.Do(ctx, g.Name("x"), func(context.Context) error { cancel(errors.New("the caller has left")); return nil }))
+		synctest.Wait()
+		for _, ctx := range []context.Context{request, derived} {
+			deadline, _ := ctx.Deadline()
+			assert.Equal(t, time.Second/2, deadline.Sub(began))
+			assert.Equal(t, context.DeadlineExceeded, ctx.Err())
+			assert.Equal(t, context.DeadlineExceeded, context.Cause(ctx))
+			assert.Equal(t, "caller", ctx.Value(callerKey{}))
+		}
+		require.NoError(t, g.Close(t.Context()))
+	})
 }

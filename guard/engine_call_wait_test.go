@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/retry"
 )
 
 func TestWaiterGetsTheNameWhenTheRivalLeavesOrDies(t *testing.T) {
@@ -26,36 +25,6 @@ func TestWaiterGetsTheNameWhenTheRivalLeavesOrDies(t *testing.T) {
 		start = time.Now()
 		require.NoError(t, guard.Do(t.Context(), g.Name("b"), nothing))
 		assert.InDelta(t, 10*time.Second, time.Since(start), float64(2*time.Millisecond))
-		require.NoError(t, g.Close(t.Context()))
-	})
-}
-
-func TestWithoutWakeTheBackoffPolls(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		store := newFaults()
-		poll(store)
-		runs := 0
-		policy := func() retry.Backoff { runs++; return retry.Constant(100 * time.Millisecond)() }
-		g := newGuard(t, store, guard.Backoff(policy))
-		rival(t, store.Store, "a", 950*time.Millisecond)
-		start := time.Now()
-		require.NoError(t, guard.Do(t.Context(), g.Name("a"), nothing))
-		assert.Equal(t, 951*time.Millisecond, time.Since(start), "the last pause is cut to what is left of the lease")
-		assert.Equal(t, int32(11), store.acquires.Load())
-		assert.Equal(t, 1, runs, "one run for each acquisition")
-		require.NoError(t, g.Close(t.Context()))
-	})
-}
-
-func TestWhenTheBackoffStopsTheLastVerdictIsReturned(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		store := newFaults()
-		poll(store)
-		g := newGuard(t, store, guard.Backoff(retry.Constant(100*time.Millisecond).Attempts(3)))
-		rival(t, store, "a", time.Hour)
-		require.ErrorIs(t, guard.Do(t.Context(), g.Name("a"), nothing), guard.ErrHeld)
-		store.acquire = func(context.Context, guard.Request) (guard.Lease, error) { return guard.Lease{}, broken() }
-		require.ErrorIs(t, guard.Do(t.Context(), g.Name("a"), nothing), guard.ErrUnavailable)
 		require.NoError(t, g.Close(t.Context()))
 	})
 }

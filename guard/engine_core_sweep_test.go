@@ -2,7 +2,6 @@ package guard_test
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"strconv"
 	"sync"
@@ -53,40 +52,6 @@ func TestEachSilentRequestEndsAtItsOwnLimit(t *testing.T) {
 			})
 		}
 		calls.Wait()
-		require.NoError(t, g.Close(t.Context()))
-	})
-}
-
-type callerKey struct{}
-
-// Clients and layers read a request's deadline, derive contexts from it, and tell a timeout from a cancellation.
-func TestTheFirstReleaseHasAnOrdinaryDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var request, derived context.Context
-		f := newFaults()
-		f.release = func(ctx context.Context, l guard.Lease) error {
-			if request != nil {
-				return f.Store.Release(ctx, l)
-			}
-			child, stop := context.WithTimeout(ctx, time.Hour)
-			defer stop()
-			request, derived = ctx, child
-			assert.NoError(t, ctx.Err())
-			return hang(child)
-		}
-		g := newGuard(t, f)
-		ctx, cancel := context.WithCancelCause(context.WithValue(t.Context(), callerKey{}, "caller"))
-		defer cancel(nil)
-		began := time.Now()
-		require.NoError(t, guard.Do(ctx, g.Name("x"), func(context.Context) error { cancel(errors.New("the caller has left")); return nil }))
-		synctest.Wait()
-		for _, ctx := range []context.Context{request, derived} {
-			deadline, _ := ctx.Deadline()
-			assert.Equal(t, time.Second/2, deadline.Sub(began))
-			assert.Equal(t, context.DeadlineExceeded, ctx.Err())
-			assert.Equal(t, context.DeadlineExceeded, context.Cause(ctx))
-			assert.Equal(t, "caller", ctx.Value(callerKey{}))
-		}
 		require.NoError(t, g.Close(t.Context()))
 	})
 }

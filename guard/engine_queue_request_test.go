@@ -3,6 +3,7 @@ package guard_test
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -129,4 +130,61 @@ func TestAReaderEntersWhenTheWriterInFrontGivesUp(t *testing.T) {
 		(<-reader).is(t, nil, time.Second)
 		require.NoError(t, lock.Release())
 	})
+}
+
+// pooledContext counts the reads of its values. Like a *gin.Context, it belongs to another request after its call.
+type pooledContext struct {
+	context.Context
+	reads atomic.Int32
+}
+
+func (p *pooledContext) Value(key any) any {
+	p.reads.Add(1)
+	return p.Context.Value(key)
+}
+
+// A waiter gives up while the answer to its request is on the way, and another one waits behind it.
+func TestNoRequestIsBuiltFromACallThatHasReturned(t *testing.T) {
+	const trip = 10 * time.Millisecond
+	for answer, tc := range map[string]struct {
+		retires bool
+		wait    time.Duration
+	}{
+		"a grant":         {wait: trip},
+		"a retired owner": {retires: true, wait: 2 * trip},
+	} {
+		t.Run(answer, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				f := newFaults()
+				var retire atomic.Bool
+				f.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+					defer time.Sleep(trip)
+					if retire.Swap(false) {
+						assert.NoError(t, f.Store.Release(ctx, guard.Lease{Request: r}))
+					}
+					return f.Store.Acquire(ctx, r)
+				}
+				g, held := newGuard(t, f), rival(t, f.Store, "x", time.Minute)
+				request, hangUp := context.WithCancel(t.Context())
+				pooled := &pooledContext{Context: request}
+				go func() {
+					assert.ErrorIs(t, guard.Do(pooled, g.Name("x"), nothing), context.Canceled)
+					pooled.reads.Store(0)
+				}()
+				synctest.Wait()
+
+				released := time.Now().Add(5 * trip)
+				time.AfterFunc(time.Until(released), func() {
+					retire.Store(tc.retires)
+					assert.NoError(t, f.Store.Release(t.Context(), held))
+					time.Sleep(trip / 2)
+					hangUp()
+				})
+				require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
+				assert.Equal(t, tc.wait, time.Since(released), "the wait of the next call")
+				require.NoError(t, g.Close(t.Context()))
+				assert.Zero(t, pooled.reads.Load())
+			})
+		})
+	}
 }

@@ -348,3 +348,16 @@ func TestACrowdBehindAHolderOfItsOwnGuardWakesUpRarely(t *testing.T) {
 		require.NoError(t, g.Close(t.Context()))
 	})
 }
+
+func TestWhenTheBackoffStopsTheLastVerdictIsReturned(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		poll(store)
+		g := newGuard(t, store, guard.Backoff(retry.Constant(100*time.Millisecond).Attempts(3)))
+		rival(t, store, "a", time.Hour)
+		require.ErrorIs(t, guard.Do(t.Context(), g.Name("a"), nothing), guard.ErrHeld)
+		store.acquire = func(context.Context, guard.Request) (guard.Lease, error) { return guard.Lease{}, broken() }
+		require.ErrorIs(t, guard.Do(t.Context(), g.Name("a"), nothing), guard.ErrUnavailable)
+		require.NoError(t, g.Close(t.Context()))
+	})
+}

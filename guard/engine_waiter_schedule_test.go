@@ -357,3 +357,20 @@ func TestTheLongestPauseIsAPause(t *testing.T) {
 		_ = g.Close(t.Context())
 	})
 }
+
+func TestWithoutWakeTheBackoffPolls(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := newFaults()
+		poll(store)
+		runs := 0
+		policy := func() retry.Backoff { runs++; return retry.Constant(100 * time.Millisecond)() }
+		g := newGuard(t, store, guard.Backoff(policy))
+		rival(t, store.Store, "a", 950*time.Millisecond)
+		start := time.Now()
+		require.NoError(t, guard.Do(t.Context(), g.Name("a"), nothing))
+		assert.Equal(t, 951*time.Millisecond, time.Since(start), "the last pause is cut to what is left of the lease")
+		assert.Equal(t, int32(11), store.acquires.Load())
+		assert.Equal(t, 1, runs, "one run for each acquisition")
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
