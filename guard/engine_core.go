@@ -43,7 +43,7 @@ type core struct {
 	queues    map[string]*queue // It has the queue of each name that has one. No name is in both maps.
 	working   []*call           // It has the calls whose work has begun and that have not left, in no order.
 	scheduled int               // This many waiting calls of all queues have a schedule of their own.
-	sweep                       // It ends each call's first acquisition and first release at their time limits.
+	sweep                       // It ends the requests of the fast path, and each first release, at their time limits.
 
 	shared  map[string]sharedName  // It counts the holders of each name's permits in this process.
 	floors  map[string]fence.Token // It has the lowest token for a name's next grant, see [call.onStaleToken].
@@ -76,7 +76,7 @@ func (g *core) unlocked(f func()) {
 	f()
 }
 
-// enterLocked counts a call or a request for which Close waits. Guard.mu is held.
+// enterLocked counts a call, a request or a goroutine for which Close waits. Guard.mu is held.
 func (g *core) enterLocked() { g.busy++ }
 
 // leaveLocked ends what [core.enterLocked] has counted, and lets Close return after the last one. Guard.mu is held.
@@ -98,7 +98,7 @@ func (g *core) leave() {
 // backgroundLocked runs f on a goroutine for which Close waits. Guard.mu is held, and busy must be above 0,
 // since idle can be closed only once.
 func (g *core) backgroundLocked(f func()) {
-	g.busy++
+	g.enterLocked()
 	go func() {
 		defer g.leave()
 		f()

@@ -154,7 +154,7 @@ func (g *core) keepTracking() (end func()) {
 		return func() {}
 	}
 	g.stopping++
-	g.busy++
+	g.enterLocked()
 	return func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()

@@ -15,7 +15,7 @@ type sweep struct {
 	next    time.Time // The timer fires then. It is zero if the timer is stopped.
 }
 
-// flight is the time limit of a call's first acquisition, and later that of its first release.
+// flight is the time limit of the request that a call sends while it is alone, and later that of its first release.
 type flight struct {
 	deadline      time.Time
 	done          atomic.Value // It is the channel of [releasing], once somebody needs one.

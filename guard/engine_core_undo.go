@@ -17,7 +17,7 @@ func (g *core) newUndoQueue() *undo.Queue {
 		Health:       g.health,
 		LateFor:      VersionTTL,
 		MayGrantLate: g.store.mayGrantLate,
-		Busy:         func() { g.busy++ }, // The caller of the Queue holds Guard.mu.
+		Busy:         g.enterLocked, // The caller of the Queue holds Guard.mu.
 		Idle:         g.leave,
 		WorkIsOver:   g.workIsOver,
 	})

@@ -80,7 +80,7 @@ func (q *queue) waiters() int { return q.waiting.Len() + q.passedOver }
 // isReleasing reports whether the queue has a holder whose work has ended.
 func (q *queue) isReleasing() bool { return q.holder != nil && q.holder.phase == phaseDone }
 
-// holderState describes the holder, which is in this process.
+// holderState describes the holder, which is in this process. Its Age is at least 1 ns, since 0 means unknown.
 func (q *queue) holderState() State {
 	h := q.holder
 	return State{

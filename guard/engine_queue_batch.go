@@ -17,7 +17,8 @@ import (
 // batch, since each of its grants is followed by a refusal.
 const batchGrowth = 16
 
-// maxPermits bounds a batch, and so its goroutines, to about 4,000.
+// maxPermits is where queue.permits stops counting. A batch is up to batchGrowth times that count, so it has at most
+// about 4,000 requests and goroutines.
 const maxPermits = 256
 
 // batch returns requests for the calls at the head of the queue that can have permits at the same time.

@@ -8,7 +8,7 @@ import (
 
 // This file decides what happens to a lease after its work, and hands it off: the next call of the queue then begins
 // under the same lease with the next token, without a request. [call.endLease] gathers the facts and carries out the
-// decision. Guard.mu is held.
+// decision, and [call.renewToKeep] does so again after its renewal. Guard.mu is held.
 
 // leaseAction is what happens to a lease after its work.
 type leaseAction int8
@@ -42,7 +42,7 @@ type leaseFacts struct {
 func (f leaseFacts) action() (_ leaseAction, background bool) {
 	reuse := !f.private && !f.shared && !f.renewed && !f.closing
 	keep := reuse && f.mayKeep && !f.panicked
-	// The queue does not track permits, so the next call would be refused by an unreleased one.
+	// A permit is not released in the background: the queue does not track it, so it would keep the next call out.
 	background = f.async && !f.panicked && !f.private && !f.shared
 	switch {
 	case f.lost:
@@ -75,7 +75,7 @@ func (q *queue) reusable(c *call) bool {
 // handOff lets next begin with c's lease, which lasts for t.
 func (q *queue) handOff(c, next *call, t renew.Term) {
 	next.lease, next.firstToken, next.handOffs = c.lease, c.firstToken, c.handOffs+1
-	if q.kept != nil { // A kept lease has no limit on its hand-offs.
+	if q.kept != nil { // maxHandOffs does not apply to a kept lease, so its hand-offs are not counted.
 		next.firstToken, next.handOffs = c.token()+1, 0
 	}
 	if c.observed != nil {

@@ -61,7 +61,7 @@ func (q *queue) recordRemoteHolder() {
 		return
 	}
 	age, _ := held.HeldFor()
-	if age == 1 { // It stands for a known age of zero.
+	if age == 1 { // State.Age is 1 ns for a grant of this instant, since 0 means unknown.
 		age = 0
 	}
 	asked := acq.answeredAt.Add(-acq.took)
@@ -99,7 +99,7 @@ func (q *queue) record(holder Blocker, since, seen time.Time) {
 }
 
 // endTenure moves the current tenure to the past. A wait that overlaps a tenure contains all later ones, so
-// a tenure that enough of those have outlasted is dropped. That leaves about a hundred of a million.
+// a tenure that enough of those have outlasted is dropped. Of a million tenures, about a hundred remain.
 func (tl *timeline) endTenure(until, oldestWait time.Duration) {
 	ended := tl.current
 	if ended.Blocker == (Blocker{}) {

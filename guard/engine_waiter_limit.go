@@ -5,8 +5,8 @@ import "time"
 // This file has the time limit of a wait, and the evidence from which [queue.waitError] makes its error. It also serves
 // [call.awaitLimit], in which a call that was passed over waits outside the queue. Guard.mu is held.
 
-// waitLimit returns when w gives up whatever its schedule says, or zero if it has no such limit. That is the caller's
-// own wait limit, or else outageLimit into an outage that neither a deadline nor WaitBy bounds.
+// waitLimit returns when w gives up whatever its schedule says, or zero if it has no such limit. The caller's own
+// wait limit comes first. Without one, a call waits for outageLimit in an outage, unless it has a deadline or WaitBy.
 func (w *waiter) waitLimit() time.Time {
 	if w.wait >= 0 {
 		return w.began.Add(w.storeTimeout())

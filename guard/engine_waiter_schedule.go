@@ -23,9 +23,9 @@ const pauseMargin = time.Millisecond
 // longestPause leaves room to add to a pause without an overflow.
 const longestPause = math.MaxInt64 / 2
 
-// Ten thousand calls that each woke up every 10 ms would keep Guard.mu from everybody else. So for each call
-// with a schedule beyond crowdFrom, all sleep for at least sleepPerWaiter more. That allows a large crowd about
-// 10,000 wake-ups a second.
+// Ten thousand calls that each woke up every 10 ms would keep Guard.mu from everybody else. So once more than
+// crowdFrom calls with a schedule wait, each further one adds sleepPerWaiter to the shortest sleep of all. That allows
+// a large crowd about 10,000 wake-ups a second.
 const (
 	crowdFrom      = 128
 	sleepPerWaiter = 100 * time.Microsecond
