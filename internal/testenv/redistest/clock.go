@@ -26,12 +26,18 @@ var shim = sync.OnceValues(buildShim)
 // systems than Linux. A C compiler is needed; see [proc.Check] for what happens without one.
 func NodesWithClock(t testing.TB, n int, offset time.Duration, args ...string) []*Server {
 	t.Helper()
+	return Kind(0).NodesWithClock(t, n, offset, args...)
+}
+
+// NodesWithClock is [NodesWithClock] for servers of this kind.
+func (k Kind) NodesWithClock(t testing.TB, n int, offset time.Duration, args ...string) []*Server {
+	t.Helper()
 	if runtime.GOOS != "linux" {
 		t.Skip("a clock that can be stepped needs LD_PRELOAD and the system calls of Linux")
 	}
 	_, err := shim()
 	proc.Check(t, err)
-	return startAll(t, n, setup{clock: &offset, args: args})
+	return startAll(t, n, setup{kind: k, clock: &offset, args: args})
 }
 
 // SetClock steps the wall clock of a server of [NodesWithClock]: from now on it
