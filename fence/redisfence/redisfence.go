@@ -23,10 +23,14 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/internal/luatext"
 )
 
 //go:embed raise.lua
-var raise string
+var raiseFile string
+
+// raise precedes the source of every Script.
+var raise = luatext.Compact(raiseFile)
 
 // Script is a Lua script that runs only for a holder that no later one has followed. It may
 // be used by many goroutines at once.

@@ -36,11 +36,11 @@ func ClaimWindow(d time.Duration) Option {
 		if d < 50*time.Millisecond || d > 10*time.Second || d%time.Millisecond != 0 {
 			return fmt.Errorf("%w: ClaimWindow(%v): want 50ms to 10s in whole milliseconds", guard.ErrInvalid, d)
 		}
-		queue := fmt.Sprintf("%s\nCALL = %d\n", lua("line"), d.Milliseconds()) // CALL is a local variable of line.lua.
+		common := fmt.Sprintf("%sCLAIM_WINDOW_MS = %d\n", commonCode, d.Milliseconds()) // common_queue.lua declares the variable.
 		e.claim = claimScripts{
-			enter: lane.NewScript(false, queue+lua("enter"), 5, 8),
-			exit:  lane.NewScript(false, queue+lua("exit"), 5, 5),
-			force: lane.NewScript(false, queue+lua("break"), 5, 3),
+			enter: lane.NewScript(false, common+lua("acquire_or_queue"), 5, 8),
+			exit:  lane.NewScript(false, common+lua("release_and_notify"), 5, 5),
+			force: lane.NewScript(false, common+lua("break"), 5, 3),
 		}
 		return nil
 	})

@@ -175,7 +175,7 @@ func TestScriptBreak(t *testing.T) {
 		l := newLua(t)
 		rest := func(owner string) string {
 			l.token(l.acquire(owner, 20_000))
-			require.Equal(t, "D", l.run("exit", l.keys(owner), owner, "", "", 20_000, ""))
+			require.Equal(t, "D", l.run("release_and_notify", l.keys(owner), owner, "", "", 20_000, ""))
 			return l.lease()
 		}
 		first := rest(l.x)

@@ -32,9 +32,9 @@ func (s *Store) ListJobs(ctx context.Context, each func(name string, v guard.Sav
 // scanJobs is a scanner that returns only the keys of job records.
 func scanJobs(ctx context.Context, server redis.UniversalClient, match string, cursor uint64) (keys []string, next uint64, err error) {
 	args := []any{cursor, match, runs.Prefix, runs.JobMarker}
-	cmd := jobsScript.EvalSha(ctx, server, nil, args...)
+	cmd := listJobsScript.EvalSha(ctx, server, nil, args...)
 	if lane.IsNoScript(cmd.Err()) {
-		cmd = jobsScript.Eval(ctx, server, nil, args...)
+		cmd = listJobsScript.Eval(ctx, server, nil, args...)
 	}
 	reply, err := cmd.StringSlice()
 	switch {

@@ -142,7 +142,7 @@ func TestOneSearchForJobsIsBounded(t *testing.T) {
 		for i := range tc.keys {
 			require.NoError(t, rdb.HSet(t.Context(), strconv.Itoa(i), "value", strings.Repeat("x", tc.size)).Err())
 		}
-		require.NoError(t, rdb.Eval(t.Context(), source(t, "jobs"), nil, 0, "*", runs.Prefix, runs.JobMarker).Err())
+		require.NoError(t, rdb.Eval(t.Context(), source(t, "list_jobs"), nil, 0, "*", runs.Prefix, runs.JobMarker).Err())
 		assert.InDelta(t, tc.most/2, server.CommandStats()["hget"], float64(tc.most/2), "values of %d bytes that were read", tc.size)
 	}
 }

@@ -23,13 +23,13 @@ func TestARefusedWaiterDoesNotKeepTheSubscription(t *testing.T) {
 	t.Parallel()
 	for how, refuse := range map[string]func(*redistest.Proxy) *redistest.Fault{
 		"OOM": func(p *redistest.Proxy) *redistest.Fault {
-			return p.Answer(every(call(t, "enter")), "-OOM command not allowed when used memory > 'maxmemory'.")
+			return p.Answer(every(call(t, "acquire_or_queue")), "-OOM command not allowed when used memory > 'maxmemory'.")
 		},
 		"NOPERM": func(p *redistest.Proxy) *redistest.Fault {
-			return p.Answer(every(call(t, "enter")), "-NOPERM this user has no permissions")
+			return p.Answer(every(call(t, "acquire_or_queue")), "-NOPERM this user has no permissions")
 		},
 		"tombstone": func(p *redistest.Proxy) *redistest.Fault {
-			m := call(t, "enter")
+			m := call(t, "acquire_or_queue")
 			m.Times = 3
 			return p.Answer(m, "+T")
 		},

@@ -12,7 +12,7 @@ func (s *Store) Mirror(ctx context.Context, g mirror.Grant) error {
 	if err := checkName(ctx, g.Name); err != nil {
 		return err
 	}
-	q := s.lanes.Get(mirrorScript)
+	q := s.lanes.Get(setTokenScript)
 	s.putKeys(q, 1, g.Name, "")
 	q.Put(g.Owner)
 	q.PutInt(int64(g.Token))

@@ -87,7 +87,7 @@ func TestARejectedCopyDoesNotHideTheGrantOfTheOriginal(t *testing.T) {
 	t.Parallel()
 	_, direct, p, store := proxiedStore(t)
 	p.SwallowAndCut(call(t, "acquire"))
-	p.Answer(every(call(t, "enter")), "-BUSY Redis is busy running a script")
+	p.Answer(every(call(t, "acquire_or_queue")), "-BUSY Redis is busy running a script")
 	g := guardOn(t, store)
 	require.ErrorIs(t, guard.Do(t.Context(), g.Name("x").Wait(0), unreached(t)), guard.ErrUnavailable)
 	require.NoError(t, g.Close(t.Context()))

@@ -18,7 +18,7 @@ func TestAnOwnerThatChangesItsTraceLeavesNoPermitBehind(t *testing.T) {
 	load(t, rdb)
 	store, r := newStore(t, proxy.Client(t)), request("a")
 	r.Places, r.Trace = 5, "first"
-	lost := proxy.HoldReply(call(t, "enter"))
+	lost := proxy.HoldReply(call(t, "acquire_or_queue"))
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
 		defer cancel()

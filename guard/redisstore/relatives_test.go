@@ -51,7 +51,7 @@ func TestScriptsNameTheirKeysLiterally(t *testing.T) {
 	require.NotEmpty(t, files)
 	literal := regexp.MustCompile(`^\('((TIME|LASTSAVE|INFO|PUBLISH)'|[A-Z]+', KEYS\[\d\][,)])`)
 	for _, file := range append(files, "../../fence/redisfence/raise.lua") {
-		if filepath.Base(file) == "jobs.lua" { // It cannot know its keys, and ListJobs does without it if it is refused.
+		if filepath.Base(file) == "list_jobs.lua" { // It cannot know its keys, and ListJobs does without it if it is refused.
 			continue
 		}
 		text, err := os.ReadFile(file)

@@ -95,7 +95,7 @@ func TestAResentReleaseSucceedsOnlyIfItsValueIsStored(t *testing.T) {
 		if want != nil {
 			require.NoError(t, rdb.Del(t.Context(), leaseKey(l.Name)).Err())
 		}
-		cut := link.SwallowAndCut(call(t, "exit"))
+		cut := link.SwallowAndCut(call(t, "release_and_notify"))
 		l.Rest, l.Value = time.Minute, "7"
 		require.ErrorIs(t, s.Release(t.Context(), l), want)
 		assert.Equal(t, 1, cut.Count())

@@ -87,7 +87,7 @@ func TestScriptsInARandomGame(t *testing.T) {
 	s := redistest.NodesWithClock(t, 1, 0)[0]
 	rdb := s.Client(t, redistest.Unhurried) // After a timeout, go-redis would run a script twice.
 	g := &game{t: t, random: rand.New(rand.NewPCG(seed, 0)), server: s, rdb: rdb, script: map[string]*redis.Script{}, began: time.Now()}
-	for _, name := range []string{"acquire", "enter", "exit", "renew", "stay"} {
+	for _, name := range []string{"acquire", "acquire_or_queue", "release_and_notify", "renew", "renew_shared"} {
 		g.script[name] = redis.NewScript(source(t, name))
 	}
 	defer func() {
@@ -201,7 +201,7 @@ func (g *game) ask(p *player) {
 		if asked.queues {
 			channel = "channel"
 		}
-		return g.run("enter", g.keys(asked.owner), asked.owner, "|label", asked.ttl, asked.places, channel, asked.ticket, "", "")
+		return g.run("acquire_or_queue", g.keys(asked.owner), asked.owner, "|label", asked.ttl, asked.places, channel, asked.ticket, "", "")
 	}
 	if p.state == idle {
 		p.state = waiting
@@ -278,7 +278,7 @@ func (g *game) renew(p *player) {
 	was := *p
 	request := func() []string {
 		if was.places > 0 {
-			return g.run("stay", g.keys(was.owner)[:1], was.owner+"||label", was.ttl)
+			return g.run("renew_shared", g.keys(was.owner)[:1], was.owner+"||label", was.ttl)
 		}
 		return g.run("renew", g.keys(was.owner)[:2], was.owner, was.ttl, was.token)
 	}
@@ -311,7 +311,7 @@ func (g *game) leave(p *player) {
 	if holds {
 		rest = p.rest
 	}
-	a := g.run("exit", g.keys(p.owner), p.owner, "|label", late, rest, "")
+	a := g.run("release_and_notify", g.keys(p.owner), p.owner, "|label", late, rest, "")
 	g.note("%s leaves, late %q, rest %d: %v", p.owner, late, rest, a)
 	if holds && p.until > g.now && a[0] != "D" {
 		g.wrong("%s had the name and could not give it back", p.owner)

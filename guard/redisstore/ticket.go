@@ -14,7 +14,7 @@ import (
 // ticketSupport keeps the name of the embedded field unexported.
 type ticketSupport = ticket.Support
 
-// entry has what enter.lua needs to give a request a position.
+// entry has what acquire_or_queue.lua needs to give a request a position.
 type entry struct {
 	waiter  *waiter // It is nil if the owner does not wait.
 	channel string  // It is empty if the request takes no position.
@@ -47,7 +47,7 @@ func (ws *wakes) entryFor(ctx context.Context, r guard.Request, w *waiter) entry
 // that a server chooses. Lua's numbers hold the result exactly.
 const rankOffset = 1 << 53
 
-// ticketArgument returns the argument "ticket" of enter.lua.
+// ticketArgument returns the argument "ticket" of acquire_or_queue.lua.
 func ticketArgument(t ticket.Ticket, w *waiter) string {
 	switch {
 	case t.Kind == ticket.Queue:

@@ -14,7 +14,7 @@ import (
 // The queue drops a waiter that misses its turn. Its ticket gives it the same position again.
 func TestAWaiterThatWasDroppedReturnsToItsPosition(t *testing.T) {
 	t.Parallel()
-	rdb, enter, key := redistest.Start(t).Client(t), redis.NewScript(source(t, "enter")), leaseKey("x")
+	rdb, enter, key := redistest.Start(t).Client(t), redis.NewScript(source(t, "acquire_or_queue")), leaseKey("x")
 	ask := func(owner, ticket string) []string {
 		keys := []string{key, key + ":fence", key + ":q", key + ":w", key + ":x:" + owner}
 		answer, err := enter.Run(t.Context(), rdb, keys, owner, "|label", 600_000, 0, "channel", ticket, "", "").Text()

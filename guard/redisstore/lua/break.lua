@@ -1,24 +1,42 @@
--- Takes a name from whoever was seen with it, and calls the next one. Stands behind line.lua.
--- ARGV 1 owner, '' if nobody held it  2 trace|label, if it held the name with others  3 the value, if the name rested, or ''
--- "D" done    "N" it was over
-local left = redis.call('PTTL', KEYS[1])
-local mine = false
-if v then
-  mine = string.sub(v, 2, 24) == own .. '|' or v == ARGV[3]
-  if mine then
-    ring()
-    redis.call('DEL', KEYS[1])
-    v = false
-  end
-elseif kind == 'zset' then
-  mine = redis.call('ZREM', KEYS[1], own .. '|' .. tail) == 1
+-- Takes a lease from its holder, or ends a cool-down, and notifies the first waiter. The arguments come from a reply
+-- of inspect.lua.
+--
+-- KEYS     as in common_state.lua
+-- ARGV[1]  the holder's owner, or "" for a cool-down or a cached result
+-- ARGV[2]  "trace|label" of a shared holder, or ""
+-- ARGV[3]  the whole value of a cool-down or a cached result, or ""
+--
+-- "D"  done
+-- "N"  that lease was over already
+local coolDownValue = ARGV[3]
+local leftMs = redis.call('PTTL', KEYS[1])
+
+-- Step 1: Remove the lease.
+
+local removed = false
+-- Exclusion: only what the caller has seen is removed, and never the lease of a later holder.
+if ownsLease or lease == coolDownValue then
+  recallKeptLease()
+  redis.call('DEL', KEYS[1])
+  lease, removed = false, true
+elseif isShared then
+  removed = redis.call('ZREM', KEYS[1], owner .. '|' .. traceAndLabel) == 1
 end
-if not mine then return 'N' end
-if own ~= '' then -- it learns why at its next renewal, which comes before the lease would have ended
-  redis.call('SET', KEYS[5], 'forced', 'PX', num(math.max(left, 60000)))
-  beBusy(ms + 60000)
+if not removed then
+  return 'N'
 end
-if kind == 'zset' then count() end
-local w = first()
-if w and fits(w[2]) then call(w) end
-return say('D')
+
+-- Step 2: Leave a tombstone. It outlasts the lease, so the holder's next renewal learns the reason for its loss.
+
+if owner ~= '' then
+  redis.call('SET', KEYS[5], 'forced', 'PX', decimal(math.max(leftMs, TOMBSTONE_MS)))
+  markContended(TOMBSTONE_MS)
+end
+
+-- Step 3: Notify the first waiter.
+
+if isShared then
+  countSharedHolders()
+end
+notifyIfAdmissible(waiterAhead())
+return unpublished .. 'D'

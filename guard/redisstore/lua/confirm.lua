@@ -1,14 +1,30 @@
--- Follows a script that has become the function run, and adds a write that changes nothing.
--- WAIT covers the replication stream only up to the last write of its connection. Without this write it would
--- confirm a repeated request, or a read, although no replica has the data that the answer is based on.
-local answer = run()
-if type(answer) ~= 'string' then return answer end
-local left = redis.call('PTTL', KEYS[1])
-if left == -2 then
+-- Runs another script, and then makes a write that changes nothing. A store with the option Replicas sends it after
+-- that script's text, which has become the function run.
+--
+-- WAIT covers the replication stream only up to the last write of its connection. Without this write it would confirm
+-- a repeated request, or a read, although no replica has the data that the reply is based on.
+--
+-- KEYS[1]  the lease. For load.lua, the store replaces it in this text with KEYS[2], the saved value.
+-- ARGV     those of the other script
+-- Replies  those of the other script
+
+-- Another program's value is never written to. Ours begin with a flag.
+local function isForeignValue()
+  return redis.call('TYPE', KEYS[1]).ok == 'string' and not string.find(redis.call('GET', KEYS[1]), '^[-+~=]')
+end
+
+local reply = run()
+local isError = type(reply) ~= 'string'
+if isError then
+  return reply
+end
+
+local NO_SUCH_KEY = -2
+local ttlMs = redis.call('PTTL', KEYS[1])
+if ttlMs == NO_SUCH_KEY then
   redis.pcall('SET', KEYS[1], '', 'PX', 1)
   redis.call('DEL', KEYS[1])
-elseif left > 0 then
-  local foreign = redis.call('TYPE', KEYS[1]).ok == 'string' and not string.find(redis.call('GET', KEYS[1]), '^[-+~=]')
-  if not foreign then redis.call('PEXPIRE', KEYS[1], string.format('%.0f', left)) end
+elseif ttlMs > 0 and not isForeignValue() then
+  redis.call('PEXPIRE', KEYS[1], string.format('%.0f', ttlMs))
 end
-return answer
+return reply

@@ -232,7 +232,7 @@ func TestALeaseFromTheQueueIsRepairedBeforeItsFirstRenewal(t *testing.T) {
 	_ = refused(t, p, r)
 	ns.awaitQueue(t, 1)
 	release()
-	renewal := p.links[0].HoldRequest(redistest.Match{Command: "eval", Contains: "Extends leases"})
+	renewal := p.links[0].HoldRequest(redistest.Match{Command: "eval", Contains: "function renew("})
 	l := acquire(t, p, r)
 	ends := time.Now().Add(r.TTL)
 	renewal.Wait(t, 1)
