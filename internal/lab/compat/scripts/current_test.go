@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/fence/redisfence"
@@ -118,4 +119,14 @@ func runFenced(t *testing.T, rdb *redis.Client) {
 		return redisfence.NewScript(fencedBody).Run(ctx, rdb, "tokens", nil).Err()
 	}))
 	require.NoError(t, locks.Close(t.Context()))
+}
+
+// A server without a script cache gets the whole text with every call.
+func TestScriptsAreSentWithoutComments(t *testing.T) {
+	server := startServer(t, systemRedis)
+	for _, o := range allOptions {
+		for name, text := range currentTexts(t, server, o) {
+			assert.NotContains(t, text, "--", "%s with %+v", name, o)
+		}
+	}
 }
