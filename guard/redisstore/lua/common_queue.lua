@@ -81,7 +81,11 @@ end
 
 -- Asks the holder of a kept lease to release it. Such a lease has "@" and the holder's channel after its trace.
 local function recallKeptLease()
-  local holder, channel = string.match(lease or '', '^[-+]([%w_-]+)|%d+|[^|@]*@([^|]*)|')
+  local mayBeKept = lease and string.find(lease, '@', 1, true) -- This costs far less than the pattern.
+  if not mayBeKept then
+    return
+  end
+  local holder, channel = string.match(lease, '^[-+]([%w_-]+)|%d+|[^|@]*@([^|]*)|')
   if holder then
     publish(channel, '@' .. holder)
   end

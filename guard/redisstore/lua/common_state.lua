@@ -25,23 +25,18 @@ end
 
 -- The fence
 
--- Returns the highest token so far, and until when the lock counts as contended. Each is 0 if it is not stored.
-local function readFence()
-  local fence = redis.call('GET', KEYS[2]) or 0
-  local token = tonumber(fence)
-  if token then
-    return token, 0
-  end
-  local tokenText, untilText = string.match(fence, '^(%d+)|(%d+)$')
-  return tonumber(tokenText) or 0, tonumber(untilText) or 0
+-- Each of these is 0 if it is not stored.
+local storedFence = redis.call('GET', KEYS[2]) or 0
+local highestToken, contendedUntilMs = tonumber(storedFence), 0
+if not highestToken then
+  local tokenText, untilText = string.match(storedFence, '^(%d+)|(%d+)$')
+  highestToken, contendedUntilMs = tonumber(tokenText) or 0, tonumber(untilText) or 0
 end
-
-local highestToken, contendedUntilMs = readFence()
 
 -- Only a contended lock can have waiters or tombstones, so the scripts do not look for them otherwise.
 local contended = contendedUntilMs > nowMs
 
--- Stores the text of a token as the highest so far, and returns nothing.
+-- Stores a token as the highest so far. The caller passes its decimal text too, which is costly to make again.
 local function writeFence(token, tokenText)
   -- Token order: the fence lasts until the clock is a minute past its token. The clock alone then gives higher ones.
   local FENCE_MARGIN_MS = 60000

@@ -15,42 +15,24 @@
 local needsTombstone, coolDownMs, cachedResult = ARGV[3] == '1', ARGV[4], ARGV[5]
 local hasCoolDown = coolDownMs ~= '0'
 
--- Ends the owner's exclusive lease.
-local function releaseExclusive()
-  if not hasCoolDown then
-    redis.call('DEL', KEYS[1])
-    lease = false
-    return
-  end
-  if cachedResult ~= '' then
-    lease = cachedResult
-  else
-    -- Exclusion: a cool-down has no owner, so a late copy of a request can neither end nor renew it.
-    lease = COOL_DOWN .. string.rep('.', OWNER_LENGTH) .. string.sub(lease, OWNER_LENGTH + 2)
-  end
+-- Step 1: End the lease. Exclusion: only its owner does, since after an expiry the lock may be another's.
+
+local released = ownsLease
+if ownsLease and hasCoolDown then
+  -- A cool-down has no owner, so a late copy of a request can neither end nor renew it.
+  local coolDown = COOL_DOWN .. string.rep('.', OWNER_LENGTH) .. string.sub(lease, OWNER_LENGTH + 2)
+  lease = cachedResult ~= '' and cachedResult or coolDown
   redis.call('SET', KEYS[1], lease, 'PX', coolDownMs)
-end
-
--- Removes the owner from the shared holders, and reports whether its lease still stood.
-local function releaseShared()
-  local member = owner .. '|' .. traceAndLabel
-  local expiresMs = redis.call('ZSCORE', KEYS[1], member)
-  if not expiresMs then
-    return false
-  end
-  redis.call('ZREM', KEYS[1], member)
-  return tonumber(expiresMs) > nowMs
-end
-
--- Step 1: End the lease.
-
-local released = false
--- Exclusion: only its owner ends a lease. After an expiry, the lock may be another's.
-if ownsLease then
-  releaseExclusive()
-  released = true
+elseif ownsLease then
+  redis.call('DEL', KEYS[1])
+  lease = false
 elseif isShared then
-  released = releaseShared()
+  local sharedHolder = owner .. '|' .. traceAndLabel
+  local expiresMs = redis.call('ZSCORE', KEYS[1], sharedHolder)
+  if expiresMs then
+    redis.call('ZREM', KEYS[1], sharedHolder)
+    released = tonumber(expiresMs) > nowMs
+  end
 end
 
 -- Step 2: If there was none, find out why.
