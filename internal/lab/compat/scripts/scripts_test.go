@@ -66,6 +66,9 @@ func (g *game) assertReached(name script, pattern string) {
 func TestRandomSequencesHaveTheSameOutcomeAsInTheRelease(t *testing.T) {
 	for server, kind := range map[string]redistest.Kind{"system": systemRedis, "current": redistest.CurrentRedis} {
 		t.Run(server, func(t *testing.T) {
+			if kind != systemRedis {
+				tier.ReleaseOnly(t, "it plays the same sequences on a second server")
+			}
 			t.Parallel()
 			g := newGame(t, kind)
 			for range tier.Size(1000) {
