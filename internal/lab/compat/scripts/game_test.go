@@ -63,7 +63,7 @@ func (g *game) oneIn(n int) bool { return g.random.IntN(n) == 0 }
 func (g *game) playRound() {
 	g.everywhere("FLUSHDB")
 	g.options = pick(g, allOptions...)
-	g.permits = pick(g, []int{0}, []int{0}, []int{0, 0, 1, 2, 3}, []int{0, 2, 2, 1 << 30})
+	g.permits = pick(g, []int{0}, []int{0}, []int{0, 0, 1, 2, 3}, []int{0, 2, 2, 1 << 30}, []int{0, 2, 2, 2})
 	g.redlock = g.oneIn(3)
 	g.clients = nil
 	for range 2 + g.random.IntN(4) {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 )
 
 // requests are the moves of clients on a healthy server.
@@ -20,7 +22,8 @@ var requests = []move{
 	{2, (*game).load},
 	{1, (*game).raiseFence},
 	{5, (*game).replaceClient},
-	{16, (*game).passTime},
+	{14, (*game).passTime},
+	{3, (*game).awaitSharedExpiry},
 }
 
 const hourUs = int64(time.Hour / time.Microsecond)
@@ -84,12 +87,15 @@ func (g *game) acquireOrQueue() {
 	g.hear(c, g.run(acquireOrQueue, lockKeys(lockName, c.owner), c.owner, c.traceAndLabel, ttlMs, c.permits, channel, ticket, g.floor(), g.grace()))
 }
 
-// likelyHolder returns the exclusive holder half of the time, if there is one, and otherwise any client.
+// likelyHolder returns a holder half of the time, if there is one, and otherwise any client.
 func (g *game) likelyHolder() *client {
 	if g.oneIn(2) {
-		lease := g.lease()
+		holders := g.lease()
+		for _, shared := range g.sharedHolders() {
+			holders += shared.Member.(string)
+		}
 		for _, c := range g.clients {
-			if strings.Contains(lease, c.owner) {
+			if strings.Contains(holders, c.owner) {
 				return c
 			}
 		}
@@ -100,8 +106,24 @@ func (g *game) likelyHolder() *client {
 // lease returns the value of the lease if that is a string.
 func (g *game) lease() string { return g.released.rdb.Get(g.t.Context(), leaseKey(lockName)).Val() }
 
+func (g *game) sharedHolders() []redis.Z {
+	return g.released.rdb.ZRangeWithScores(g.t.Context(), leaseKey(lockName), 0, -1).Val()
+}
+
+// awaitSharedExpiry moves the clock to the millisecond in which the first shared lease ends, and uses that lease.
+func (g *game) awaitSharedExpiry() {
+	holders := g.sharedHolders()
+	if len(holders) == 0 {
+		return
+	}
+	if end := time.UnixMilli(int64(holders[0].Score)); end.After(g.now) {
+		g.setClock(end)
+		pick(g, g.renew, g.releaseAndNotify, g.acquireOrQueue)()
+	}
+}
+
 func (g *game) renew() {
-	if c := g.anyClient(); c.permits > 0 {
+	if c := g.likelyHolder(); c.permits > 0 {
 		g.run(renewShared, lockKeys(lockName, "")[:1], c.owner+"|"+c.traceAndLabel, pick(g, c.ttlMs, 150))
 		return
 	}

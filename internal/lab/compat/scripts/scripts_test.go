@@ -111,12 +111,24 @@ func TestCrowdsHaveTheSameOutcomeAsInTheRelease(t *testing.T) {
 
 			g.everywhere("FLUSHDB")
 			g.addSharedHolders(size, alive)
-			g.addSharedHolders(1, time.Minute)
 			g.run(inspect, lockKeys(lockName, ""), "1")
+			g.acquireOrQueue()
+
+			g.everywhere("FLUSHDB")
+			g.addSharedHolders(size, alive)
+			g.addSharedHolders(1, time.Minute)
 			g.acquireOrQueue()
 			g.playRequests(3)
 		}
 	}
+}
+
+func TestWithoutInfoTheLastSaveEndsTheGraceAsInTheRelease(t *testing.T) {
+	g := newGame(t, systemRedis)
+	g.configure("ACL", "SETUSER", "default", "-info")
+	keys, uptime := lockKeys(lockName, "")[:2], g.now.Unix()-g.started.Unix()
+	assert.Equal(t, "S", g.run(acquire, keys, "-"+ownerNumber(0)+"|", 100, "|", "", uptime+1))
+	assert.Regexp(t, "^G ", g.run(acquire, keys, "-"+ownerNumber(0)+"|", 100, "|", "", uptime))
 }
 
 func TestAFenceOverThousandsOfLocksHasTheSameOutcomeAsInTheRelease(t *testing.T) {
