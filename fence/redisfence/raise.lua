@@ -17,7 +17,7 @@ do
     local name = table.remove(ARGV)
     local presented, stored = token .. ' ' .. owner, redis.call('HGET', KEYS[1], name)
     if presented ~= stored then
-      -- Token order: any other grant than the stored one needs a higher token. An equal one may have been granted twice.
+      -- Token order: another grant than the stored one needs a higher token, even if its own is equal.
       local highestToken = string.match(stored or '0', '^%d+')
       if tonumber(token) <= tonumber(highestToken) then
         return redis.error_reply('STALETOKEN ' .. n .. ' ' .. highestToken)

@@ -12,7 +12,8 @@
 -- ARGV[7]  the floor: the lowest token that the caller accepts, in µs, or ""
 -- ARGV[8]  the restart grace in s, or ""
 --
--- In the replies, sec and usec are the server's time, and highest is the highest token before this request.
+-- In the replies, sec and usec are the server's time, and highest is the highest token before this request, or 0 if
+-- the grant is repeated. A shared grant has no fencing token. It returns the time in its place, whatever the floor.
 --
 -- "G token sec usec awaited highest"            granted; awaited is 1 if others wait for an exclusive lease
 -- "H ttl highest sec usec first ticket holder"  held, or another's turn
@@ -54,8 +55,9 @@ if floor and floor > nowUs + MAX_TOKEN_LEAD_US then
   return 'R'
 end
 
--- Step 2: Return the lease that an earlier copy of this request was granted.
+-- Step 2: Look at the holders, and return the lease that an earlier copy of this request was granted.
 
+-- Exclusion: only the same owner gets a lease again.
 if ownsLease then
   extendLeaseKey(ttlMs)
   return granted(string.match(lease, '^.[^|]*|(%d+)'), leaseFlag == AWAITED, '0')
@@ -63,7 +65,7 @@ end
 
 local sharedHolder = owner .. '|' .. traceAndLabel
 if isShared then
-  countSharedHolders()
+  countSharedHolders() -- Exclusion: step 5 needs their number.
   local expiresMs = tonumber(redis.call('ZSCORE', KEYS[1], sharedHolder) or 0)
   -- Exclusion: an expired lease is not revived, since another holder may have its permit by now.
   if expiresMs > nowMs then
@@ -148,6 +150,7 @@ local function describeHolder()
 end
 
 local ahead = ticketText ~= 'repair' and waiterAhead()
+-- Exclusion: only a request that passes this check reaches step 7, whose writes are unconditional.
 if ahead or not hasRoomFor(permits) then
   notifyIfAdmissible(ahead) -- The last lease may have expired, which notifies nobody.
   local newTicket = '-'
@@ -201,6 +204,7 @@ if permits > 0 then
 end
 
 -- Token order: the token is above all those of the last grant, even if the clock was set back.
+local TOKENS_PER_GRANT = 64 -- A process uses the further ones when it hands the lease from one call to the next.
 local afterLastGrant = highestToken > 0 and highestToken + TOKENS_PER_GRANT or 0
 local token = math.max(nowUs, afterLastGrant, floor or 0)
 local tokenText = decimal(token)

@@ -14,7 +14,8 @@ local leftMs = redis.call('PTTL', KEYS[1])
 -- Step 1: Remove the lease.
 
 local removed = false
--- Exclusion: only what the caller has seen is removed, and never the lease of a later holder.
+-- Exclusion: only what the caller has seen is removed, and never a later grant. The one exception is an empty value
+-- that another program has set meanwhile, which equals an empty ARGV[3].
 if ownsLease or lease == coolDownValue then
   recallKeptLease()
   redis.call('DEL', KEYS[1])

@@ -6,8 +6,8 @@
 local WAITER_ALIVE_MS = 2000 -- A waiter that does not ask again within this time counts as dead.
 local CLAIM_WINDOW_MS = 300  -- A notified waiter has this long to take the lock. The option ClaimWindow assigns it.
 
--- The queue of a Redlock begins with this member. A release whose Redlock has no queue removes it as a dead waiter,
--- and so reveals that its own waiters poll.
+-- The queue of a Redlock begins with this member. An older version of holdfast, whose Redlock has no queue, removes
+-- it as a dead waiter, and so reveals that its own waiters poll.
 local QUEUE_MARKER = '!'
 
 local function removeWaiter(waiterOwner)
@@ -25,7 +25,8 @@ local function waiterAhead()
   if not contended then
     return nil
   end
-  local MAX_REMOVED = 256 -- The server does nothing else meanwhile. A request passes any waiter behind so many dead.
+  -- The server does nothing else meanwhile. After that many dead waiters, the request goes ahead of the rest.
+  local MAX_REMOVED = 256
   for _ = 1, MAX_REMOVED do
     local first = redis.call('ZRANGE', KEYS[3], 0, 0)[1]
     if first == QUEUE_MARKER then

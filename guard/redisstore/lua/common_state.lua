@@ -11,7 +11,6 @@
 local owner, traceAndLabel = ARGV[1], ARGV[2]
 
 local OWNER_LENGTH = 22
-local TOKENS_PER_GRANT = 64
 local TOMBSTONE_MS = 60000
 
 local clock = redis.call('TIME')
@@ -25,7 +24,7 @@ end
 
 -- The fence
 
--- Each of these is 0 if it is not stored.
+-- The highest token so far is the first token of the last grant. Each of these is 0 if it is not stored.
 local storedFence = redis.call('GET', KEYS[2]) or 0
 local highestToken, contendedUntilMs = tonumber(storedFence), 0
 if not highestToken then
@@ -33,7 +32,8 @@ if not highestToken then
   highestToken, contendedUntilMs = tonumber(tokenText) or 0, tonumber(untilText) or 0
 end
 
--- Only a contended lock can have waiters or tombstones, so the scripts do not look for them otherwise.
+-- A lock counts as contended for 6 s after a waiter's request, and for a minute after a tombstone was written. Only
+-- then does a request for a lease have to look at the queue and at its tombstone.
 local contended = contendedUntilMs > nowMs
 
 -- Stores a token as the highest so far. The caller passes its decimal text too, which is costly to make again.
@@ -76,7 +76,8 @@ local ownsLease = lease and string.sub(lease, 2, OWNER_LENGTH + 2) == owner .. '
 local leaseFlag = lease and string.sub(lease, 1, 1)
 local UNAWAITED, AWAITED, COOL_DOWN, CACHED_RESULT = '-', '+', '~', '='
 
-local sharedHolders = 0 -- This is valid after countSharedHolders.
+-- Exclusion: if the lock is shared, a script must call countSharedHolders before it calls hasRoomFor.
+local sharedHolders = 0
 
 -- Counts the shared holders whose leases still stand, and removes some of the others.
 local function countSharedHolders()
@@ -90,8 +91,8 @@ local function countSharedHolders()
   end
 end
 
--- Exclusion: every grant of acquire_or_queue.lua passes this check. An exclusive request has 0 permits, and so needs
--- a lock without any holder. A shared request needs fewer holders than it has permits.
+-- Exclusion: every new grant of acquire_or_queue.lua passes this check. An exclusive request has 0 permits, and so
+-- needs a lock without any holder. A shared request needs fewer holders than it has permits.
 local function hasRoomFor(permits)
   return not lease and (sharedHolders == 0 or sharedHolders < permits)
 end

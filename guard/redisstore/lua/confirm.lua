@@ -8,7 +8,7 @@
 -- ARGV     those of the other script
 -- Replies  those of the other script
 
--- Another program's value is never written to. Ours begin with a flag.
+-- Another program's value is left alone. It is recognized by the lack of one of our flags at its beginning.
 local function isForeignValue()
   return redis.call('TYPE', KEYS[1]).ok == 'string' and not string.find(redis.call('GET', KEYS[1]), '^[-+~=]')
 end

@@ -10,7 +10,7 @@
 --
 -- "D"                     done
 -- "D waited"              done, and somebody had queued behind the lease
--- "N", "O"                the owner had no lease; with "O", the lease key has another's value
+-- "N", "O"                the owner had no lease; "N" if the lock is free or shared, and "O" otherwise
 -- "N forced", "O forced"  the same, because break.lua has taken the lease
 local needsTombstone, coolDownMs, cachedResult = ARGV[3] == '1', ARGV[4], ARGV[5]
 local hasCoolDown = coolDownMs ~= '0'
