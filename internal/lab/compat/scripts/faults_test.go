@@ -97,11 +97,13 @@ func (g *game) addWaiters(n int, alive time.Duration) {
 	g.everywhere("SET", keys[1], fmt.Sprintf("0|%d", g.now.Add(time.Minute).UnixMilli()), "PX", 60_000)
 }
 
-// addSharedHolders adds n shared holders whose leases last that long.
-func (g *game) addSharedHolders(n int, left time.Duration) {
+// addSharedHolders adds n shared holders whose leases last that long, and returns the owner of the last.
+func (g *game) addSharedHolders(n int, left time.Duration) (last string) {
 	holders := []any{"ZADD", leaseKey(lockName)}
 	for range n {
-		holders = append(holders, g.now.Add(left).UnixMilli(), g.newClient().owner+"||")
+		last = g.newClient().owner
+		holders = append(holders, g.now.Add(left).UnixMilli(), last+"||")
 	}
 	g.everywhere(holders...)
+	return last
 }

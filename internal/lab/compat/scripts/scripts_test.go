@@ -100,7 +100,7 @@ func TestNativeReleasesAreOfferedAsInTheRelease(t *testing.T) {
 // The scripts limit how many entries one call removes or lists. The sizes lie around those limits.
 func TestCrowdsHaveTheSameOutcomeAsInTheRelease(t *testing.T) {
 	g := newGame(t, systemRedis)
-	for _, size := range []int{255, 256, 257, 1001, 1025} {
+	for _, size := range []int{255, 256, 257, 1001, 1026} {
 		for _, alive := range []time.Duration{0, time.Second} {
 			g.clients = []*client{g.newClient(), g.newClient()}
 			g.everywhere("FLUSHDB")
@@ -109,16 +109,17 @@ func TestCrowdsHaveTheSameOutcomeAsInTheRelease(t *testing.T) {
 			g.acquireOrQueue()
 			g.playRequests(3)
 
-			g.everywhere("FLUSHDB")
-			g.addSharedHolders(size, alive)
-			g.run(inspect, lockKeys(lockName, ""), "1")
-			g.acquireOrQueue()
-
-			g.everywhere("FLUSHDB")
-			g.addSharedHolders(size, alive)
-			g.addSharedHolders(1, time.Minute)
-			g.acquireOrQueue()
-			g.playRequests(3)
+			for _, hasOtherHolder := range []bool{false, true} {
+				g.everywhere("FLUSHDB")
+				last := g.addSharedHolders(size, alive)
+				if hasOtherHolder {
+					g.addSharedHolders(1, time.Minute)
+				}
+				g.run(inspect, lockKeys(lockName, ""), "1")
+				// In the largest crowd, the last holder is still in the set after the removal of expired ones.
+				g.run(acquireOrQueue, lockKeys(lockName, last), last, "|", 100, 1, "", "", "", "")
+				g.playRequests(3)
+			}
 		}
 	}
 }
