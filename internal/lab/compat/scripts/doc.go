@@ -6,6 +6,9 @@
 // values, expiries and published messages. The sequences include foreign and evicted keys, crowds of dead waiters, a
 // clock that is set back, and a server that is read-only, is full or denies a command.
 //
+// The sequences need Redis, and are skipped if the redis-server in PATH is Valkey, whose clock cannot be stopped. The
+// step compat plays them on the Redis that .ci/setup installs, and the long tier also on the current Redis.
+//
 // The old scripts come from the git history, so the test needs a full clone. Today's are recorded as the store sends
 // them. After a change to a script, try other seeds too:
 //
