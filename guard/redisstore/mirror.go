@@ -12,11 +12,7 @@ func (s *Store) Mirror(ctx context.Context, g mirror.Grant) error {
 	if err := checkName(ctx, g.Name); err != nil {
 		return err
 	}
-	q := s.lanes.Get(setTokenScript)
-	s.putKeys(q, 1, g.Name, "")
-	q.Put(g.Owner)
-	q.PutInt(int64(g.Token))
-	res, err := s.call(ctx, &s.access.mirror, g.Name, q)
+	res, err := s.call(ctx, &s.access.mirror, g.Name, s.setTokenRequest(g))
 	if err != nil || res.answer.kind == 'D' {
 		return err
 	}

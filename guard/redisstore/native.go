@@ -2,7 +2,6 @@ package redisstore
 
 import (
 	"context"
-	"strconv"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -34,14 +33,7 @@ func (e *engine) releasePlain(ctx context.Context, l *guard.Lease) (result, erro
 		!n.worked && !e.natives.CompareAndSwap(node, known, native{askAt: time.Now().Add(time.Hour)}) {
 		return e.releaseByScript(ctx, l, node, n.command == nil && time.Until(n.askAt) <= 0)
 	}
-	q := e.lanes.Get(n.command)
-	e.putKeys(q, 1, l.Name, "")
-	if n.command == delex {
-		q.Put("ifeq")
-	}
-	token := strconv.AppendInt(make([]byte, 0, 20), int64(l.Token), 10)
-	q.Put("-", l.Owner, "|", string(token), "|", l.Trace, "|", cut(l.Label))
-	res, err := e.call(ctx, &e.access.release, l.Name, q)
+	res, err := e.call(ctx, &e.access.release, l.Name, e.nativeReleaseRequest(l, n.command))
 	switch {
 	case err == nil && res.native && res.answer.kind == 'D':
 		if !n.worked {
@@ -57,17 +49,12 @@ func (e *engine) releasePlain(ctx context.Context, l *guard.Lease) (result, erro
 
 // releaseByScript runs release.lua. If ask is set, it also learns which command the node offers.
 func (e *engine) releaseByScript(ctx context.Context, l *guard.Lease, node string, ask bool) (result, error) {
-	q := e.lanes.Get(releaseScript)
-	e.putKeys(q, 1, l.Name, "")
 	var asking native
 	if ask {
 		asking.askAt = time.Now().Add(time.Minute)
 		e.natives.Store(node, asking)
-		q.Put("-", l.Owner, "|", e.prefix, keyStart, l.Name, keyEnds[0])
-	} else {
-		q.Put("-", l.Owner, "|")
 	}
-	res, err := e.call(ctx, &e.access.release, l.Name, q)
+	res, err := e.call(ctx, &e.access.release, l.Name, e.releaseRequest(l, ask))
 	if ask && nativeCommands[res.answer.value] != nil {
 		e.natives.Store(node, native{command: nativeCommands[res.answer.value]})
 	} else if ask && err != nil { // The node has not answered the question.
