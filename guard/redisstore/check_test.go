@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
@@ -101,5 +102,58 @@ func TestCheckFailsWithMoreReplicasThanTheOptionCounts(t *testing.T) {
 		for i, want := range []string{"too few replicas: 0 connected", "too few replicas: 0 connected", tooMany} {
 			assert.ErrorContains(t, err, strconv.Quote(primaries[i].Addr())+": "+want)
 		}
+	})
+}
+
+func TestCheck(t *testing.T) {
+	t.Parallel()
+	t.Run("a good server", func(t *testing.T) {
+		t.Parallel()
+		s := redistest.Start(t)
+		require.NoError(t, newStore(t, s.Client(t)).Check(t.Context()))
+		nothingLeft(t, s, "") // but the mark of its name, as of any other
+	})
+	t.Run("a good Cluster", func(t *testing.T) {
+		t.Parallel()
+		require.NoError(t, newStore(t, redistest.Cluster(t).Client(t)).Check(t.Context()))
+	})
+	t.Run("one that evicts", func(t *testing.T) {
+		t.Parallel()
+		rdb := redistest.Start(t, "--maxmemory-policy", "allkeys-lru").Client(t)
+		err := newStore(t, rdb).Check(t.Context())
+		require.ErrorIs(t, err, guard.ErrUnavailable)
+		require.ErrorContains(t, err, "allkeys-lru")
+	})
+	t.Run("a replica", func(t *testing.T) {
+		t.Parallel()
+		rdb := redistest.Replica(t, redistest.Start(t)).Client(t)
+		err := newStore(t, rdb).Check(t.Context())
+		require.ErrorIs(t, err, guard.ErrUnavailable)
+		require.ErrorContains(t, err, "READONLY")
+	})
+	t.Run("one that was started lately", func(t *testing.T) {
+		t.Parallel()
+		rdb := redistest.Start(t).Client(t)
+		err := newStore(t, rdb, redisstore.RestartGrace()).Check(t.Context())
+		require.ErrorIs(t, err, guard.ErrUnavailable)
+		require.ErrorContains(t, err, "grace")
+	})
+	t.Run("one that is down", func(t *testing.T) {
+		t.Parallel()
+		s := redistest.Start(t)
+		rdb := s.Client(t)
+		s.Kill()
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		require.Error(t, newStore(t, rdb).Check(ctx))
+	})
+	t.Run("an old one", func(t *testing.T) {
+		t.Parallel()
+		s := redistest.Start(t)
+		p := redistest.NewProxy(t, s.Addr())
+		p.Answer(redistest.Match{Command: "INFO", Times: -1}, "+redis_version:6.0.16")
+		err := newStore(t, p.Client(t)).Check(t.Context())
+		require.ErrorIs(t, err, guard.ErrUnavailable)
+		require.ErrorContains(t, err, "6.0.16")
 	})
 }

@@ -132,16 +132,23 @@ func TestAFieldOfTheEngineIsAssignedByItsOwner(t *testing.T) {
 }
 
 func TestEachTestFileOfGuardIsNamedAfterASourceFile(t *testing.T) {
-	stems := []string{"example", "export", "helper"}
-	for _, path := range guardSources(t) {
-		stems = append(stems, strings.TrimSuffix(filepath.Base(path), ".go"))
-	}
-	stems = slices.DeleteFunc(stems, func(stem string) bool { return stem == "engine" }) // It would allow any engine_*.
-	tests, err := filepath.Glob(root + "/guard/*_test.go")
-	require.NoError(t, err)
-	require.NotEmpty(t, tests)
-	for _, test := range tests {
-		assert.Regexp(t, `^engine_(internal_)?test\.go$|^(`+strings.Join(stems, "|")+")_", filepath.Base(test))
+	for _, dir := range []string{"guard", "guard/redisstore", "guard/redisstore/internal/lane"} {
+		t.Run(dir, func(t *testing.T) {
+			prefixes := []string{"example_", "export_", "helper_"}
+			for _, path := range sourcesOf(t, dir) {
+				if stem := strings.TrimSuffix(filepath.Base(path), ".go"); stem == "engine" {
+					prefixes = append(prefixes, `engine_(internal_)?test\.go$`) // Its stem would allow any engine_*.
+				} else {
+					prefixes = append(prefixes, stem+"_")
+				}
+			}
+			tests, err := filepath.Glob(filepath.Join(root, dir, "*_test.go"))
+			require.NoError(t, err)
+			require.NotEmpty(t, tests)
+			for _, test := range tests {
+				assert.Regexp(t, "^("+strings.Join(prefixes, "|")+")", filepath.Base(test))
+			}
+		})
 	}
 }
 
@@ -202,9 +209,10 @@ func targetsOf(node ast.Node) []ast.Expr {
 	return nil
 }
 
-func guardSources(t *testing.T) []string {
+// sourcesOf returns the Go files of a directory, without its tests.
+func sourcesOf(t *testing.T, dir string) []string {
 	t.Helper()
-	paths, err := filepath.Glob(root + "/guard/*.go")
+	paths, err := filepath.Glob(filepath.Join(root, dir, "*.go"))
 	require.NoError(t, err)
 	return slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") })
 }
@@ -222,7 +230,7 @@ func checkGuard(t *testing.T) *guardPackage {
 		exports[path] = file
 	}
 	g := &guardPackage{fset: token.NewFileSet(), uses: map[*ast.Ident]types.Object{}}
-	for _, path := range guardSources(t) {
+	for _, path := range sourcesOf(t, "guard") {
 		file, err := parser.ParseFile(g.fset, path, nil, 0)
 		require.NoError(t, err)
 		g.files = append(g.files, file)

@@ -208,3 +208,19 @@ func TestMissingRightsAreToldAtOnceAndChangeNothing(t *testing.T) {
 		})
 	}
 }
+
+// rightsFor returns the documented rights, with those that the manual's table adds for a setup.
+func rightsFor(t *testing.T, setup string) []string {
+	t.Helper()
+	row := regexp.MustCompile(setup + " \\| `([^`]+)`").FindStringSubmatch(redisPage(t))
+	require.NotNil(t, row)
+	more := strings.ReplaceAll(row[1], `\|`, "|") // A table of Markdown needs this escape.
+	return append(documentedRights(t, ""), strings.Fields(more)...)
+}
+
+func TestTheDocumentedRightsCoverAnotherDatabase(t *testing.T) {
+	t.Parallel()
+	server, _, _ := user(t, rightsFor(t, "other than 0")...)
+	rdb := server.Client(t, func(o *redis.Options) { o.Username, o.Password, o.DB = "app", "secret", 1 })
+	require.NoError(t, newStore(t, rdb).Check(t.Context()))
+}

@@ -14,46 +14,53 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
-// A waiter that is told to give up at once is forgotten: its place in the
-// process must not keep the subscription open for ever.
-func TestARefusedWaiterDoesNotKeepTheSubscription(t *testing.T) {
-	t.Parallel()
-	for how, refuse := range map[string]func(*redistest.Proxy) *redistest.Fault{
-		"OOM": func(p *redistest.Proxy) *redistest.Fault {
-			return p.Answer(every(call(t, "acquire_or_queue")), "-OOM command not allowed when used memory > 'maxmemory'.")
-		},
-		"NOPERM": func(p *redistest.Proxy) *redistest.Fault {
-			return p.Answer(every(call(t, "acquire_or_queue")), "-NOPERM this user has no permissions")
-		},
-		"tombstone": func(p *redistest.Proxy) *redistest.Fault {
-			m := call(t, "acquire_or_queue")
-			m.Times = 3
-			return p.Answer(m, "+T")
-		},
-	} {
-		t.Run(how, func(t *testing.T) {
-			t.Parallel()
-			s := redistest.Start(t)
-			direct := s.Client(t)
-			load(t, direct)
-			p := redistest.NewProxy(t, s.Addr())
-			g := newGuard(t, p.Client(t))
-			held, err := guard.Acquire(t.Context(), newGuard(t, direct).Name("x"))
-			require.NoError(t, err)
-			f := refuse(p)
-			for range 3 {
-				ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-				err := guard.Do(ctx, g.Name("x"), unreached(t))
-				cancel()
-				require.Error(t, err)
+// Each name is used once, as the lock of an order is, and the healthy primaries answer between the failures.
+func TestAFrozenPrimaryOfAClusterIsAnOutageForShortDeadlines(t *testing.T) {
+	cluster := redistest.Cluster(t)
+	store, err := redisstore.New(cluster.Client(t))
+	require.NoError(t, err)
+	g, err := guard.New(store)
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = g.Close(context.Background()) })
+	id := 0
+	nameOn := func(primary *redistest.Server) guard.Name {
+		for {
+			id++
+			if name := strconv.Itoa(id); cluster.Of("lock:{"+name+"}") == primary {
+				return g.Name(name)
 			}
-			f.End()
-			require.NoError(t, held.Release())
-			eventually(t, "the subscription closes", func() bool { return len(direct.PubSubChannels(t.Context(), "*").Val()) == 0 })
-		})
+		}
+	}
+	work := func(context.Context) error { return nil }
+	for _, primary := range cluster {
+		name := nameOn(primary)
+		require.NoError(t, guard.Do(t.Context(), name, work))
+		require.Equal(t, primary.Addr(), store.Shard(name.String()))
+	}
+
+	var frozen, healthy [15]guard.Name
+	for i := range frozen {
+		frozen[i], healthy[i] = nameOn(cluster[0]), nameOn(cluster[1])
+	}
+
+	cluster[0].Freeze()
+	defer cluster[0].Thaw()
+	var last error
+	for i := range frozen {
+		require.NoError(t, guard.Do(t.Context(), healthy[i], work))
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		last = guard.Do(ctx, frozen[i], work)
+		cancel()
+		require.ErrorIs(t, last, context.DeadlineExceeded)
+	}
+	assert.ErrorIs(t, last, guard.ErrUnavailable)
+	assert.ErrorContains(t, last, "from "+cluster[0].Addr())
+	for _, healthy := range cluster[1:] {
+		assert.NotContains(t, last.Error(), healthy.Addr())
 	}
 }
 
@@ -140,4 +147,24 @@ func TestASlotMovesWhileItIsLocked(t *testing.T) {
 	}
 	t.Log(fmt.Sprint(len(tokens), " acquisitions"))
 	nothingLeft(t, cluster, "")
+}
+
+// A Cluster client that has not loaded its slots asks for them when it is first used.
+// The caller once had to wait for that, whatever its context said.
+func TestAColdClusterClientDoesNotHoldUpItsCaller(t *testing.T) {
+	t.Parallel()
+	nodes := redistest.Cluster(t)
+	g := newGuard(t, nodes.Client(t))
+	for _, n := range nodes {
+		n.Freeze()
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	within(t, time.Second, func() {
+		assert.ErrorIs(t, guard.Do(ctx, g.Name("x"), nothing), context.DeadlineExceeded)
+	})
+	for _, n := range nodes {
+		n.Thaw()
+	}
+	require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
 }

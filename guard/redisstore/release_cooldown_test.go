@@ -2,8 +2,11 @@ package redisstore_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"regexp"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +16,36 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
+
+func TestOneCallGivesItsValueToAFleet(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	var runs atomic.Int32
+	var all sync.WaitGroup
+	for range 10 {
+		g := newGuard(t, s.Client(t))
+		for range 100 {
+			all.Go(func() {
+				v, err := guard.Remember(t.Context(), g.Name("rates"), time.Minute, func(context.Context) (string, error) {
+					runs.Add(1)
+					time.Sleep(100 * time.Millisecond)
+					return "1.08", nil
+				})
+				assert.NoError(t, err)
+				assert.Equal(t, "1.08", v)
+			})
+		}
+	}
+	all.Wait()
+	assert.Equal(t, int32(1), runs.Load())
+	err := guard.Do(t.Context(), newGuard(t, s.Client(t)).Name("rates").Wait(0), nothing)
+	held, _ := errors.AsType[*guard.HeldError](err)
+	require.NotNil(t, held, "%v", err)
+	assert.Greater(t, held.RetryIn, 50*time.Second)
+	left, err := s.Client(t).PTTL(t.Context(), "lock:{rates}").Result()
+	require.NoError(t, err)
+	assert.Greater(t, left, 50*time.Second)
+}
 
 // A Redis that starts with the append-only file turned on ignores the RDB file, so the order of the steps matters.
 func TestTheManualsRestoreKeepsACoolDown(t *testing.T) {
@@ -46,4 +79,23 @@ func TestTheManualsRestoreKeepsACoolDown(t *testing.T) {
 	restored.Kill()
 
 	assert.False(t, remind(redistest.Start(t, "--dir", dir, "--appendonly", "yes")), "the reminder was sent again")
+}
+
+func TestAResentReleaseSucceedsOnlyIfItsValueIsStored(t *testing.T) {
+	t.Parallel()
+	server := redistest.Shared(t)
+	rdb := server.Client(t)
+	load(t, rdb)
+	for _, want := range []error{nil, guard.ErrLost} {
+		link := redistest.NewProxy(t, server.Addr())
+		s := newStore(t, link.Client(t))
+		l := acquire(t, s, request(redistest.Unique(t)))
+		if want != nil {
+			require.NoError(t, rdb.Del(t.Context(), leaseKey(l.Name)).Err())
+		}
+		cut := link.SwallowAndCut(call(t, "release_and_notify"))
+		l.Rest, l.Value = time.Minute, "7"
+		require.ErrorIs(t, s.Release(t.Context(), l), want)
+		assert.Equal(t, 1, cut.Count())
+	}
 }

@@ -100,3 +100,42 @@ func TestHandshakesThatAreRefused(t *testing.T) {
 		require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
 	})
 }
+
+// dialect is a hook that makes Redis imitate another server. Its Lua runs before each command of
+// a script, with the command in name and the original function in call.
+type dialect string
+
+func (dialect) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (dialect) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (d dialect) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		if args := cmd.Args(); args[0] == "eval" {
+			args[1] = "local function wrap(call) return function(name, ...) " + string(d) + " return call(name, ...) end end\n" +
+				"local redis = { call = wrap(redis.call), pcall = wrap(redis.pcall) }\n" + args[1].(string)
+		}
+		return next(ctx, cmd)
+	}
+}
+
+func TestScoresMayBeNumbersAsOnDragonfly(t *testing.T) {
+	t.Parallel()
+	rdb := redistest.Start(t).Client(t)
+	rdb.AddHook(dialect(`if name == 'ZSCORE' then local s = call(name, ...) return tonumber(s) or s end`))
+	s := newStore(t, rdb)
+	_, err := s.Renew(t.Context(), acquire(t, s, permit("x")))
+	require.NoError(t, err)
+}
+
+func TestAForbiddenTimeCommandIsNamed(t *testing.T) {
+	t.Parallel()
+	rdb := redistest.Start(t).Client(t)
+	rdb.AddHook(dialect(`if name == 'TIME' then name = 'SAVE' end`)) // No script may run SAVE.
+	_, err := newStore(t, rdb).Acquire(t.Context(), request("x"))
+	require.ErrorIs(t, err, guard.ErrUnsupported)
+	require.ErrorContains(t, err, "TIME")
+	assert.NotContains(t, err.Error(), "or newer")
+}

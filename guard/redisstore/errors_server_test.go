@@ -2,12 +2,8 @@ package redisstore_test
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -203,169 +198,4 @@ func TestAHolderWhoseServerBecomesAReplicaLosesAtItsDeadlineWithTheCause(t *test
 	assert.ErrorContains(t, lost, "READONLY")
 	assert.Equal(t, guard.LostDeadline, lost.Reason)
 	assert.Greater(t, took, 2*time.Second, "it is tried again until the deadline")
-}
-
-// SCRIPT FLUSH at any moment must not be seen by anybody.
-func TestVanishedScriptsAreSentAgain(t *testing.T) {
-	t.Parallel()
-	s := redistest.Start(t)
-	rdb := s.Client(t)
-	const ttl = 2 * time.Second
-	a, b := newGuard(t, rdb, guard.TTL(ttl)), newGuard(t, rdb, guard.TTL(ttl))
-	ctx, stop := context.WithCancel(t.Context())
-	var flusher, work sync.WaitGroup
-	flusher.Go(func() {
-		for ctx.Err() == nil {
-			_ = rdb.ScriptFlush(context.Background()).Err()
-			time.Sleep(2 * time.Millisecond)
-		}
-	})
-	var oracle redistest.Oracle
-	for i := range 32 {
-		g := []*guard.Guard{a, b}[i%2]
-		work.Go(func() {
-			for j := range 8 {
-				name := fmt.Sprint("n", (i/2+j)%6)
-				err := guard.Do(t.Context(), g.Name(name), func(ctx context.Context) error {
-					defer oracle.Enter(name)()
-					time.Sleep(time.Duration(j%3) * time.Millisecond)
-					return ctx.Err()
-				})
-				assert.NoError(t, err)
-			}
-		})
-	}
-	work.Go(func() { // This work outlasts its TTL, so it depends on renewals.
-		assert.NoError(t, guard.Do(t.Context(), a.Name("long"), func(ctx context.Context) error {
-			time.Sleep(ttl * 7 / 6)
-			return ctx.Err()
-		}))
-	})
-	work.Wait()
-	stop()
-	flusher.Wait()
-	assert.Equal(t, 1, oracle.Max())
-	nothingLeft(t, s, "")
-}
-
-// One flush costs one more command per script, and a grant sent as EVAL is one
-// grant.
-func TestAVanishedScriptCostsOneMoreCommand(t *testing.T) {
-	t.Parallel()
-	s := redistest.Start(t)
-	rdb := s.Client(t, redistest.Unhurried)
-	store := newStore(t, rdb)
-	redisstore.PostponeChecks(store)
-	redisstore.ReleaseByScript(store)
-	l := acquire(t, store, request("warm"))
-	l, err := store.Renew(t.Context(), l)
-	require.NoError(t, err)
-	require.NoError(t, store.Release(t.Context(), l))
-	flush := func() {
-		require.NoError(t, rdb.ScriptFlush(t.Context()).Err())
-		s.ResetStats()
-	}
-	costs := func(what string) {
-		t.Helper()
-		stats := s.CommandStats()
-		assert.EqualValues(t, 1, stats["eval"], what)
-		assert.EqualValues(t, 1, stats["evalsha"], what)
-	}
-	flush()
-	l = acquire(t, store, request("x"))
-	costs("acquire")
-	assert.Equal(t, fmt.Sprint(int64(l.Token)), value(t, rdb, fenceKey("x")))
-	flush()
-	l, err = store.Renew(t.Context(), l)
-	require.NoError(t, err)
-	costs("renew")
-	flush()
-	require.NoError(t, store.Release(t.Context(), l))
-	costs("release")
-	s.ResetStats()
-	require.NoError(t, store.Release(t.Context(), acquire(t, store, request("y"))))
-	assert.EqualValues(t, 1, s.CommandStats()["eval"], "acquire only: release is known again")
-}
-
-// Many callers share a pipeline; some of its scripts are known, some are not.
-func TestVanishedScriptsInAPipeline(t *testing.T) {
-	t.Parallel()
-	s := redistest.Start(t)
-	rdb := s.Client(t)
-	p := redistest.NewProxy(t, s.Addr())
-	slow := newStore(t, p.Client(t))
-	p.Delay(5*time.Millisecond, 5*time.Millisecond)
-	for range 3 {
-		require.NoError(t, rdb.ScriptFlush(t.Context()).Err())
-		require.NoError(t, rdb.ScriptLoad(t.Context(), source(t, "acquire")).Err())
-		var wg sync.WaitGroup
-		for i := range 100 {
-			wg.Go(func() {
-				l, err := slow.Acquire(t.Context(), request(fmt.Sprint("p", i)))
-				if !assert.NoError(t, err) {
-					return
-				}
-				l, err = slow.Renew(t.Context(), l)
-				assert.NoError(t, err)
-				assert.NoError(t, slow.Release(t.Context(), l))
-			})
-		}
-		wg.Wait()
-	}
-	nothingLeft(t, s, "p")
-}
-
-func TestARestartThatKeepsTheDataIsNoticedByNobody(t *testing.T) {
-	t.Parallel()
-	s := redistest.Start(t, "--appendonly", "yes", "--appendfsync", "always")
-	rdb := s.Client(t)
-	g := newGuard(t, rdb, guard.TTL(3*time.Second))
-	var last atomic.Int64
-	err := guard.Do(t.Context(), g.Name("x"), func(ctx context.Context) error {
-		before := value(t, rdb, leaseKey("x"))
-		s.Restart()
-		assert.Equal(t, before, value(t, rdb, leaseKey("x")))
-		select {
-		case <-ctx.Done():
-		case <-time.After(3100 * time.Millisecond):
-		}
-		last.Store(int64(pttl(t, rdb, leaseKey("x"))))
-		return ctx.Err()
-	})
-	require.NoError(t, err)
-	assert.Positive(t, last.Load())
-	assert.Empty(t, value(t, rdb, leaseKey("x")), "released")
-}
-
-func TestTokensRiseOverLossOfAllDataAndRestart(t *testing.T) {
-	t.Parallel()
-	s := redistest.Start(t, "--appendonly", "yes", "--appendfsync", "always")
-	rdb := s.Client(t)
-	store := newStore(t, rdb)
-	var last guard.Lease
-	next := func(what string) {
-		t.Helper()
-		var l guard.Lease
-		eventually(t, what, func() (ok bool) {
-			var err error
-			l, err = store.Acquire(t.Context(), request("x"))
-			return err == nil
-		})
-		assert.Greater(t, l.Token, last.Token, what)
-		last = l
-		if err := store.Release(t.Context(), l); err != nil && !errors.Is(err, guard.ErrLost) {
-			require.NoError(t, err)
-		}
-	}
-	next("first")
-	next("release")
-	require.NoError(t, rdb.Del(t.Context(), fenceKey("x")).Err())
-	next("loss of the mark")
-	require.NoError(t, rdb.FlushAll(t.Context()).Err())
-	next("FLUSHALL")
-	s.Restart()
-	next("restart")
-	s.Kill()
-	s.Restart()
-	next("crash")
 }

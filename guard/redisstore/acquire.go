@@ -2,7 +2,6 @@ package redisstore
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
-	"github.com/holdfast-go/holdfast/guard/internal/waiters"
 	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
 )
 
@@ -179,117 +177,3 @@ func lease(r guard.Request, res result) guard.Lease {
 }
 
 func timeOf(micros fence.Token) time.Time { return time.UnixMicro(int64(micros)) }
-
-// Renew implements [guard.Store].
-func (s *Store) Renew(ctx context.Context, old guard.Lease) (guard.Lease, error) {
-	if ctx.Err() != nil {
-		return guard.Lease{}, context.Cause(ctx)
-	}
-	request, op := s.renewRequest, &s.access.renew
-	if old.Places > 0 {
-		request, op = s.renewSharedRequest, &s.access.stay
-	}
-	res, err := s.call(ctx, op, old.Name, request(old))
-	if err == nil && res.answer.kind == 'S' {
-		q := request(old)
-		q.Alone = true
-		res, err = s.call(ctx, op, old.Name, q)
-	}
-	if err != nil {
-		return guard.Lease{}, err
-	}
-	switch res.answer.kind {
-	case 'G':
-		old.Since, old.Until, old.Waiters = res.sent, guard.Until(res.sent, s.guaranteed(old.Request)), res.answer.waiting
-		old.Token = max(old.Token, res.answer.token)
-		if old.Keep {
-			s.wakes.forgetAfter(old.Owner, max(old.TTL, guard.KeptTTL))
-		}
-		return old, nil
-	case 'N', 'O':
-		lost := res.answer.lost(old)
-		if v, err := s.look(ctx, old.Name, old.Owner, false); err == nil && v.forced {
-			lost.Reason = guard.LostForced
-		}
-		return guard.Lease{}, lost
-	case 'R':
-		return guard.Lease{}, fmt.Errorf("%w: token %d is more than 1h ahead of the server's time", guard.ErrInvalid, old.Token)
-	}
-	return guard.Lease{}, fmt.Errorf("redisstore: answer %q to renew", res.answer.kind)
-}
-
-// Release implements [guard.Store].
-func (s *Store) Release(ctx context.Context, l guard.Lease) error {
-	err := s.release(ctx, l)
-	if err != nil && lane.IsServerError(err) { // A closed client or a wrong certificate stays as it is.
-		return storekit.ForRelease(err)
-	}
-	return err
-}
-
-func (s *Store) release(ctx context.Context, l guard.Lease) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	s.wakes.drop(l.Owner)
-	if l.Keep {
-		s.wakes.drop(ring + l.Owner)
-	}
-	s.pinTrace(&l.Request)
-	began := time.Now()
-	late, resent := l.Token == 0 || s.late.Has(l.Owner), false
-	if !late && l.Rest == 0 && l.Places == 0 && !l.Waiters && !s.hot.Has(l.Name) {
-		res, err := s.releasePlain(ctx, &l)
-		if err != nil || res.answer.kind == 'D' {
-			return err
-		}
-		late, resent = res.unknown, res.unknown // an unanswered copy may have done it; leave a tombstone for good measure
-	}
-	res, err := s.call(ctx, &s.access.exit, l.Name, s.releaseAndNotifyRequest(l, late))
-	if err != nil {
-		return err
-	}
-	s.late.Delete(l.Owner)
-	if res.answer.value == "waited" {
-		waiters.Report(ctx)
-	}
-	switch {
-	case res.answer.kind == 'D' || l.Token == 0:
-		return nil
-	case !resent && !res.unknown, res.answer.value == guard.LostForced:
-		return res.answer.lost(l)
-	case l.Value != "":
-		return s.confirmValue(ctx, l, res.answer.lost(l))
-	case res.answer.kind == 'O':
-		return s.confirmSuccessor(ctx, l.Name, began, res.answer.lost(l))
-	}
-	return nil // An unanswered copy of this release may have ended the lease.
-}
-
-// confirmSuccessor returns lost if the holder of name got it before the release began, so that no unanswered copy
-// can have let it in. If ctx ends first, the outcome is unknown.
-func (s *Store) confirmSuccessor(ctx context.Context, name string, began time.Time, lost error) error {
-	v, err := s.look(ctx, name, "", false)
-	if err != nil {
-		return context.Cause(ctx) // This is nil after any other error, since the lease is over either way.
-	}
-	for _, h := range v.holders {
-		cameBefore := guard.Until(began, h.Age).After(time.Now()) // Until allows for the drift of the clocks.
-		if cameBefore && !h.Rests {
-			return lost
-		}
-	}
-	return nil
-}
-
-// confirmValue returns lost unless an unanswered copy of the release has stored the value of l.
-func (s *Store) confirmValue(ctx context.Context, l guard.Lease, lost error) error {
-	v, err := s.look(ctx, l.Name, "", false)
-	if r, ok := errors.AsType[*storekit.Error](err); ok && r.Refused() {
-		err = r.Unwrap() // The release itself may have been carried out.
-	}
-	if err != nil || len(v.holders) == 1 && v.holders[0].Value == l.Value {
-		return err
-	}
-	return lost
-}

@@ -134,3 +134,15 @@ func TestAFailureInABunchIsItsOwn(t *testing.T) {
 	assert.NotEmpty(t, value(t, rdb, leaseKey("free2")))
 	assert.Empty(t, value(t, rdb, leaseKey("released2")))
 }
+
+func TestASentinelClientSharesScriptCallsByDefault(t *testing.T) {
+	t.Parallel()
+	w := redistest.Sentinel(t, 1, 60_000)
+	load(t, w.Servers[0].Client(t))
+	store := newStore(t, w.Client(t))
+	together(t, store, 5, func(i int) {
+		_, err := store.Acquire(t.Context(), request(fmt.Sprint("n", i)))
+		assert.NoError(t, err)
+	})
+	assert.EqualValues(t, 1, w.Servers[0].CommandStats()["evalsha"])
+}

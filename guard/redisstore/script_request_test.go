@@ -356,3 +356,45 @@ func TestNoKeyIsEverWithoutExpiry(t *testing.T) {
 	assert.Subset(t, []string{"", ":f", ":q", ":w", ":x"}, slices.Collect(maps.Keys(seen)))
 	assert.True(t, seen[":q"] && seen[":w"] && seen[""] && seen[":f"], "%v", seen)
 }
+
+// namespace is a hook that puts the name of an application before the keys of scripts.
+type namespace struct{}
+
+func (namespace) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (namespace) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		if args := cmd.Args(); cmd.Name() == "eval" || cmd.Name() == "evalsha" {
+			for i := 3; i < 3+args[2].(int); i++ {
+				args[i] = fmt.Sprint("app:", args[i])
+			}
+		}
+		return next(ctx, cmd)
+	}
+}
+
+func (namespace) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+// Requests are used again, by all stores of the process.
+func TestAHookThatChangesKeysChangesThoseOfItsRequestOnly(t *testing.T) {
+	t.Parallel()
+	hooked, plain := redistest.Start(t), redistest.Start(t)
+	load(t, hooked.Client(t, redistest.Unhurried))
+	load(t, plain.Client(t, redistest.Unhurried))
+	rdb := hooked.Client(t, redistest.Unhurried)
+	rdb.AddHook(namespace{})
+	a, b := newGuard(t, rdb), newGuard(t, plain.Client(t, redistest.Unhurried))
+	for range 20 {
+		require.NoError(t, guard.Do(t.Context(), a.Name("other"), nothing))
+		require.NoError(t, guard.Do(t.Context(), a.Name("x"), func(context.Context) error {
+			assert.Contains(t, hooked.Keys(""), "app:"+leaseKey("x"))
+			return nil
+		}))
+		require.NoError(t, guard.Do(t.Context(), b.Name("x"), func(context.Context) error {
+			assert.Contains(t, plain.Keys(""), leaseKey("x"))
+			return nil
+		}))
+	}
+}

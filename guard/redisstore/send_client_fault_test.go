@@ -2,9 +2,11 @@ package redisstore_test
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -169,4 +171,54 @@ func TestARequestThatWasNeverSentLeavesNothingToRelease(t *testing.T) {
 	rdb := redis.NewClient(&redis.Options{Addr: clienttest.ClosedAddress(t), DialerRetries: 1})
 	defer rdb.Close()
 	clienttest.NothingToRelease(t, newStore(t, rdb))
+}
+
+// buggy is a hook that panics on demand.
+type buggy struct {
+	key   atomic.Pointer[string] // The next command that mentions this key panics.
+	dials atomic.Bool            // Every dial panics.
+}
+
+func (b *buggy) DialHook(next redis.DialHook) redis.DialHook {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if b.dials.Load() {
+			panic("a bug in a hook")
+		}
+		return next(ctx, network, addr)
+	}
+}
+
+func (b *buggy) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		if key := b.key.Load(); key != nil && strings.Contains(cmd.String(), *key) {
+			b.key.Store(nil)
+			panic("a bug in a hook")
+		}
+		return next(ctx, cmd)
+	}
+}
+
+func (b *buggy) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+// Requests go out on goroutines of the store's own too, where a panic ends the process.
+// Each panic is aimed at a new name, because the hook also sees what the store sends in the
+// background, such as the handshake of its subscription.
+func TestAHookThatPanicsCostsOneCall(t *testing.T) {
+	t.Parallel()
+	rdb := redistest.Start(t).Client(t, redistest.Unhurried)
+	hook := &buggy{}
+	rdb.AddHook(hook)
+	g := newGuard(t, rdb)
+	for i := range 20 { // on the caller's goroutine, and on others
+		name := g.Name(fmt.Sprint("x", i))
+		key := leaseKey(name.String())
+		hook.key.Store(&key)
+		err := guard.Do(t.Context(), name, nothing)
+		require.ErrorIs(t, err, guard.ErrUnavailable)
+		require.ErrorContains(t, err, "a bug in a hook")
+		eventually(t, "the Guard abandons the owner", func() bool { return len(rdb.Keys(t.Context(), key+":x:*").Val()) > 0 })
+		require.NoError(t, guard.Do(t.Context(), name, nothing))
+	}
 }

@@ -4,12 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http/httptest"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -155,89 +152,4 @@ func TestClosedConnectionsAreReplacedWithinAShortLease(t *testing.T) {
 		}
 		return context.Cause(ctx)
 	}), "the server was up all the time, and new connections work")
-}
-
-var errBreaker = errors.New("circuit breaker is open")
-
-// breaker is a hook that refuses while it is open.
-type breaker struct{ open atomic.Bool }
-
-func (b *breaker) DialHook(next redis.DialHook) redis.DialHook {
-	return func(ctx context.Context, network, addr string) (net.Conn, error) { return next(ctx, network, addr) }
-}
-
-func (b *breaker) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, cmd redis.Cmder) error {
-		if b.open.Load() {
-			time.Sleep(5 * time.Millisecond)
-			return errBreaker
-		}
-		return next(ctx, cmd)
-	}
-}
-
-func (b *breaker) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return func(ctx context.Context, cmds []redis.Cmder) error {
-		if b.open.Load() {
-			return errBreaker
-		}
-		return next(ctx, cmds)
-	}
-}
-
-func TestTheCauseOfAHooksRefusalIsTold(t *testing.T) {
-	t.Parallel()
-	s := redistest.Start(t)
-	rdb := s.Client(t)
-	b := &breaker{}
-	rdb.AddHook(b)
-	g := newGuard(t, rdb)
-	require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
-	b.open.Store(true)
-	var calls sync.WaitGroup
-	for i := range 50 {
-		calls.Go(func() {
-			_, err := guard.Try(t.Context(), g.Name(fmt.Sprint(i)), nothing)
-			assert.ErrorIs(t, err, guard.ErrUnavailable)
-			assert.ErrorIs(t, err, errBreaker, "the causes stay reachable")
-		})
-	}
-	calls.Wait()
-	b.open.Store(false)
-}
-
-// open is a hook that logs errors and goes on without Redis, as caches want it.
-type open struct{ breaker }
-
-func (*open) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, cmd redis.Cmder) error { _ = next(ctx, cmd); return nil }
-}
-
-func TestAnAnswerThatAHookHidesIsNoRefusal(t *testing.T) {
-	t.Parallel()
-	s := redistest.Start(t)
-	load(t, s.Client(t))
-	link := redistest.NewProxy(t, s.Addr())
-	rdb := link.Client(t, redistest.Unhurried)
-	rdb.AddHook(&open{})
-	g := newGuard(t, rdb)
-	require.NoError(t, guard.Do(t.Context(), g.Name("y"), nothing))
-	link.SwallowAndCut(call(t, "acquire"))
-	_, err := guard.Try(t.Context(), g.Name("x"), nothing)
-	require.Error(t, err)
-	require.NoError(t, g.Close(t.Context()), "nothing is left")
-	assert.Empty(t, value(t, s.Client(t), leaseKey("x")), "what may have been granted is undone")
-}
-
-func TestAHeldNameIsHeldWithoutMemory(t *testing.T) {
-	t.Parallel()
-	rdb := redistest.Start(t).Client(t)
-	a, b := newGuard(t, rdb), newGuard(t, rdb)
-	require.NoError(t, guard.Do(t.Context(), a.Name("x"), func(context.Context) error {
-		require.NoError(t, rdb.ConfigSet(t.Context(), "maxmemory", "1").Err())
-		ran, err := guard.Try(t.Context(), b.Name("x"), nothing)
-		assert.False(t, ran)
-		assert.NoError(t, err, "another holds the lock, and the server knows it")
-		return nil
-	}))
 }

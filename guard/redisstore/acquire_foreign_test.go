@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -146,4 +147,18 @@ func TestAPollingLibraryGetsItsTurns(t *testing.T) {
 	stop()
 	ours.Wait()
 	require.Equal(t, 5, turns)
+}
+
+// Its members look like leases that are over.
+func TestAnotherProgramsSortedSetIsLeftAlone(t *testing.T) {
+	t.Parallel()
+	rdb, name := redistest.Shared(t).Client(t), redistest.Unique(t)
+	store, key := newStore(t, rdb), leaseKey(name)
+	require.NoError(t, rdb.ZAdd(t.Context(), key, redis.Z{Score: 1, Member: "ann"}, redis.Z{Score: 2, Member: "ben"}).Err())
+	for _, r := range []guard.Request{request(name), reader(name, time.Second)} {
+		_, err := store.Acquire(t.Context(), r)
+		require.Error(t, err)
+		assert.Error(t, store.Release(t.Context(), guard.Lease{Request: r}))
+	}
+	assert.Equal(t, []string{"ann", "ben"}, rdb.ZRange(t.Context(), key, 0, -1).Val())
 }
