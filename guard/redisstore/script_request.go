@@ -26,6 +26,7 @@ func (e *engine) putKeys(q *lane.Request, n int, name, owner string) {
 
 const keyStart = "lock:{"
 
+// savedEnd follows the name in the key of its saved value.
 const savedEnd = "}:saved"
 
 var keyEnds = [...]string{"}", "}:fence", "}:q", "}:w"}

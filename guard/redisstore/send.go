@@ -47,7 +47,7 @@ func (e *engine) send(ctx context.Context, op *operation, name string, q *lane.R
 		a := e.sendOnce(ctx, op, q, r)
 		d := decide(a, past)
 		err := e.errorFor(ctx, op, name, a, d.next)
-		if d.next == endRefused && e.mayBeBack(err) { // Finding this fact takes requests, so it is added only now.
+		if d.next == endRefused && e.mayBeBack(err) { // This fact depends on the commands that errorFor has sent.
 			a.rightMayBeBack = true
 			d = decide(a, past)
 		}
@@ -91,8 +91,8 @@ func (e *engine) sendOnce(ctx context.Context, op *operation, q *lane.Request, r
 	return a
 }
 
-// errorFor returns the error with which a request ends. It is nil for a repeat. To find the cause of a permanent
-// error, it may send other commands.
+// errorFor returns the error with which a request ends. It is nil for a success or a repeat. To find the cause of a
+// permanent error, it may send other commands.
 func (e *engine) errorFor(ctx context.Context, op *operation, name string, a attempt, next step) error {
 	switch next {
 	case endCancelled:

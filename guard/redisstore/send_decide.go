@@ -19,7 +19,7 @@ type attempt struct {
 
 	native               bool // The copy was a native command.
 	misrouted            bool // A former primary has rejected it, and the lane allows a repeat.
-	sharedCallMayHaveRun bool // It went first in a call for several names, which failed without a known rejection.
+	sharedCallMayHaveRun bool // It was first sent in a call for several names, which failed without a known rejection.
 
 	answered    bool  // The script or the native command has answered.
 	err         error // It says why there is no answer, or why the answer cannot be read.
@@ -73,7 +73,7 @@ type decision struct {
 func (d decision) repeats() bool { return d.next >= repeatGivenUp }
 
 // decide says what follows attempt a. The first row that applies decides, and its second value says whether this copy
-// may have run.
+// may have run without a reliable answer.
 func decide(a attempt, past history) decision {
 	then := func(next step, mayHaveRun bool) decision {
 		return decision{
@@ -100,7 +100,7 @@ func decide(a attempt, past history) decision {
 	// There is an error.
 	case a.misrouted:
 		return then(repeatMisrouted, false)
-	case a.answered:
+	case a.answered: // This is an exception to the rule: if a hook or proxy has garbled a grant, that lease has to expire.
 		return then(endUnreadable, false)
 	case a.native && !isNetworkError(a.err): // The server, a proxy or a hook may accept only the script.
 		return then(repeatAsScript, !isRefusal(a.err))
@@ -159,7 +159,7 @@ func isRefusal(err error) bool {
 // isUnknownReply reports whether err is any other reply, such as that of a proxy which has stopped waiting.
 func isUnknownReply(err error) bool { return lane.IsServerError(err) && !isRefusal(err) }
 
-// isNetworkError reports whether err would have been the same for any other command.
+// isNetworkError reports whether the client has timed out, lost its connection or found none.
 func isNetworkError(err error) bool {
 	return lane.IsTimeout(err) || lane.IsBroken(err) || lane.NeverSent(err)
 }
