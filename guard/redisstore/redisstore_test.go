@@ -97,3 +97,20 @@ func TestAnAutoPipelinerIsRefused(t *testing.T) {
 	require.ErrorIs(t, err, guard.ErrInvalid)
 	assert.ErrorContains(t, err, "AutoPipeliner")
 }
+
+func TestOneServerIsNotForCluster(t *testing.T) {
+	t.Parallel()
+	sentinel := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "x", SentinelAddrs: []string{"127.0.0.1:1"}})
+	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{"127.0.0.1:1"}})
+	for _, c := range []redis.UniversalClient{sentinel, cluster} {
+		s, err := redisstore.New(c, redisstore.OneServer())
+		if c == sentinel {
+			assert.NoError(t, err)
+		} else {
+			assert.Nil(t, s)
+			require.ErrorIs(t, err, guard.ErrInvalid)
+			require.ErrorContains(t, err, "OneServer")
+		}
+		assert.NoError(t, c.Close())
+	}
+}

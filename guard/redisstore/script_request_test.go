@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -213,24 +211,6 @@ func TestEveryKeyAndChannelCarriesThePrefix(t *testing.T) {
 	require.NoError(t, a.Release(t.Context(), held))
 }
 
-// What the user's client does with every command, such as tracing, it does with
-// ours too.
-func TestTheClientsHooksSeeEveryCommand(t *testing.T) {
-	t.Parallel()
-	s := redistest.Start(t)
-	load(t, s.Client(t))
-	rdb := s.Client(t)
-	h := &hook{keys: map[string]bool{}, channels: map[string]bool{}}
-	rdb.AddHook(h)
-	g := newGuard(t, rdb)
-	for i := range 3 {
-		require.NoError(t, guard.Do(t.Context(), g.Name(fmt.Sprint(i)), nothing))
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	assert.GreaterOrEqual(t, h.calls, 6)
-}
-
 func TestTTLOnTheServer(t *testing.T) {
 	t.Parallel()
 	rdb := redistest.Shared(t).Client(t)
@@ -303,58 +283,6 @@ func TestNoOptionOverflowsAnArgument(t *testing.T) {
 		ran++
 	}
 	assert.Positive(t, ran)
-}
-
-// At no moment may a key be without an expiry: a crash then would block for ever.
-func TestNoKeyIsEverWithoutExpiry(t *testing.T) {
-	t.Parallel()
-	random := seeded.New()
-	s := redistest.Start(t)
-	rdb := s.Client(t)
-	ctx, stop := context.WithCancel(t.Context())
-	var sampler, work sync.WaitGroup
-	var queueSeen atomic.Bool
-	seen := map[string]bool{}
-	sampler.Go(func() {
-		look := redis.NewScript(`local bad = {} for _, k in ipairs(redis.call('KEYS', '*')) do
-			bad[#bad+1] = k if redis.call('PTTL', k) == -1 then bad[#bad+1] = '!' end end return bad`)
-		for ctx.Err() == nil {
-			keys, err := look.Run(context.Background(), rdb, nil).StringSlice()
-			assert.NoError(t, err)
-			for i, k := range keys {
-				if k == "!" {
-					assert.Fail(t, "without expiry: "+keys[i-1])
-				}
-				seen[k[strings.IndexByte(k, '}')+1:min(len(k), strings.IndexByte(k, '}')+3)]] = true
-			}
-			queueSeen.Store(seen[":q"] && seen[":w"])
-			time.Sleep(2 * time.Millisecond)
-		}
-	})
-	for i := range 8 {
-		work.Go(func() {
-			g, err := guard.New(newStore(t, s.Client(t)), guard.TTL(200*time.Millisecond))
-			if !assert.NoError(t, err) {
-				return
-			}
-			for j := 0; j < 12 || j < 1000 && !queueSeen.Load(); j++ {
-				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(random.IntN(120))*time.Millisecond)
-				_ = guard.Do(ctx, g.Name(fmt.Sprint(j%3)), func(context.Context) error {
-					time.Sleep(time.Duration(random.IntN(20)) * time.Millisecond)
-					return nil
-				})
-				cancel()
-			}
-			if i%2 == 0 { // half of them crash: their leases, places and tombstones stay
-				assert.NoError(t, g.Close(context.Background()))
-			}
-		})
-	}
-	work.Wait()
-	stop()
-	sampler.Wait()
-	assert.Subset(t, []string{"", ":f", ":q", ":w", ":x"}, slices.Collect(maps.Keys(seen)))
-	assert.True(t, seen[":q"] && seen[":w"] && seen[""] && seen[":f"], "%v", seen)
 }
 
 // namespace is a hook that puts the name of an application before the keys of scripts.

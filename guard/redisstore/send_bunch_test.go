@@ -24,23 +24,6 @@ func bunches(t *testing.T) (*redistest.Server, *redistest.Proxy, *redisstore.Sto
 	return s, p, store, seen
 }
 
-func TestOneServerIsNotForCluster(t *testing.T) {
-	t.Parallel()
-	sentinel := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: "x", SentinelAddrs: []string{"127.0.0.1:1"}})
-	cluster := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{"127.0.0.1:1"}})
-	for _, c := range []redis.UniversalClient{sentinel, cluster} {
-		s, err := redisstore.New(c, redisstore.OneServer())
-		if c == sentinel {
-			assert.NoError(t, err)
-		} else {
-			assert.Nil(t, s)
-			require.ErrorIs(t, err, guard.ErrInvalid)
-			require.ErrorContains(t, err, "OneServer")
-		}
-		assert.NoError(t, c.Close())
-	}
-}
-
 // Without the option nothing is assumed about where keys are.
 func TestByDefaultEachCallNamesTheKeysOfOneName(t *testing.T) {
 	t.Parallel()

@@ -116,3 +116,26 @@ func TestASharedCallThatAProxyFailsMayHaveRun(t *testing.T) {
 		assert.ErrorIs(t, err, guard.ErrHeld)
 	})
 }
+
+// open is a hook that logs errors and goes on without Redis, as caches want it.
+type open struct{ breaker }
+
+func (*open) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error { _ = next(ctx, cmd); return nil }
+}
+
+func TestAnAnswerThatAHookHidesIsNoRefusal(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	load(t, s.Client(t))
+	link := redistest.NewProxy(t, s.Addr())
+	rdb := link.Client(t, redistest.Unhurried)
+	rdb.AddHook(&open{})
+	g := newGuard(t, rdb)
+	require.NoError(t, guard.Do(t.Context(), g.Name("y"), nothing))
+	link.SwallowAndCut(call(t, "acquire"))
+	_, err := guard.Try(t.Context(), g.Name("x"), nothing)
+	require.Error(t, err)
+	require.NoError(t, g.Close(t.Context()), "nothing is left")
+	assert.Empty(t, value(t, s.Client(t), leaseKey("x")), "what may have been granted is undone")
+}

@@ -196,3 +196,21 @@ func TestWhatAScriptMayNotPublishTheClientPublishes(t *testing.T) {
 		})
 	}
 }
+
+// What the user's client does with every command, such as tracing, it does with
+// ours too.
+func TestTheClientsHooksSeeEveryCommand(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	load(t, s.Client(t))
+	rdb := s.Client(t)
+	h := &hook{keys: map[string]bool{}, channels: map[string]bool{}}
+	rdb.AddHook(h)
+	g := newGuard(t, rdb)
+	for i := range 3 {
+		require.NoError(t, guard.Do(t.Context(), g.Name(fmt.Sprint(i)), nothing))
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	assert.GreaterOrEqual(t, h.calls, 6)
+}
