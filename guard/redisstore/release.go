@@ -31,7 +31,7 @@ func (s *Store) release(ctx context.Context, l guard.Lease) error {
 	s.pinTrace(&l.Request)
 	began := time.Now()
 	late, resent := l.Token == 0 || s.late.Has(l.Owner), false
-	if !late && l.Rest == 0 && l.Places == 0 && !l.Waiters && !s.hot.Has(l.Name) {
+	if !late && s.needsOnlyDeletion(&l) {
 		res, err := s.releasePlain(ctx, &l)
 		if err != nil || res.answer.kind == 'D' {
 			return err
@@ -57,6 +57,14 @@ func (s *Store) release(ctx context.Context, l guard.Lease) error {
 		return s.confirmSuccessor(ctx, l.Name, began, res.answer.lost(l))
 	}
 	return nil // An unanswered copy of this release may have ended the lease.
+}
+
+// needsOnlyDeletion reports whether l is an exclusive lease without a cool-down, for which nobody seems to wait.
+func (s *Store) needsOnlyDeletion(l *guard.Lease) bool {
+	if l.Rest != 0 || l.Places != 0 {
+		return false
+	}
+	return !l.Waiters && !s.hot.Has(l.Name)
 }
 
 // confirmSuccessor returns lost if the holder of name got it before the release began, so that no unanswered copy

@@ -20,7 +20,7 @@ var background = untraced.Background
 type result struct {
 	answer  answer
 	sent    time.Time // before the request that was answered was sent
-	unknown bool      // This is the last [decision.mayHaveRun].
+	unknown bool      // A copy may have run without a reliable answer; see [decide].
 	native  bool      // The last copy was a native command rather than a script call.
 }
 

@@ -33,17 +33,17 @@ type attempt struct {
 type history struct {
 	mayHaveRun       bool
 	repeats          int // This leaves out the repeats that the lane limits.
-	idleConnections  int // The pool had this many when the first of those repeats was for a broken connection.
+	idleConnections  int // It is read from the pool if the first counted repeat is for a broken connection.
 	repeatedForRight bool
 }
 
-// step is what follows an attempt.
+// step is what follows an attempt. [decision.repeats] relies on the ends coming before the repeats.
 type step uint8
 
 const (
 	endAnswered     step = iota // The request has succeeded.
 	endUnconfirmed              // Too few replicas have confirmed the answer.
-	endUnreadable               // The answer is none that a script gives.
+	endUnreadable               // The answer cannot be parsed.
 	endUnanswered               // The lane's time limit has passed.
 	endCancelled                // The context has ended.
 	endRefused                  // The server has refused the request, or the client had no connection for it.
@@ -91,7 +91,7 @@ func decide(a attempt, past history) decision {
 	case a.laneErr != nil:
 		return then(endCancelled, a.sent)
 
-	// There is a valid answer.
+	// There is an answer.
 	case a.unconfirmed != nil:
 		return then(endUnconfirmed, true)
 	case a.answered && a.err == nil:
@@ -100,7 +100,7 @@ func decide(a attempt, past history) decision {
 	// There is an error.
 	case a.misrouted:
 		return then(repeatMisrouted, false)
-	case a.answered: // This is an exception to the rule: if a hook or proxy has garbled a grant, that lease has to expire.
+	case a.answered: // This counts as not run, although a hook or proxy may have garbled a grant. That lease has to expire.
 		return then(endUnreadable, false)
 	case a.native && !isNetworkError(a.err): // The server, a proxy or a hook may accept only the script.
 		return then(repeatAsScript, !isRefusal(a.err))
