@@ -29,6 +29,7 @@ func (p *Page) stream(w http.ResponseWriter, r *http.Request, q query) {
 	ctx, stop := p.servers.follow(r)
 	defer stop()
 	w.Header().Set("Content-Type", "text/event-stream")
+	w.Header().Set("X-Accel-Buffering", "no") // nginx would otherwise hold the events back until its buffer is full.
 	out := http.NewResponseController(w)
 	tick := time.NewTicker(every)
 	defer tick.Stop()

@@ -160,6 +160,16 @@ func TestStreamSendsWhatIsNew(t *testing.T) {
 	assert.Contains(t, <-messages, `title="first"`)
 }
 
+func TestStreamAsksNginxNotToBufferIt(t *testing.T) {
+	server := serve(t, lockpage.New())
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+"?live", http.NoBody)
+	require.NoError(t, err)
+	answer, err := server.Client().Do(r)
+	require.NoError(t, err)
+	defer answer.Body.Close()
+	assert.Equal(t, "no", answer.Header.Get("X-Accel-Buffering"))
+}
+
 func TestACarriageReturnDoesNotSplitAMessage(t *testing.T) {
 	page := lockpage.New()
 	call := guard.Call{Name: "a", Class: "one\rtwo", At: time.Now()}
