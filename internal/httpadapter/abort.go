@@ -1,19 +1,22 @@
 package httpadapter
 
 import (
+	"errors"
+	"net"
 	"net/http"
 	"reflect"
 	"time"
 )
 
 // Abort makes all further writes to the response of w fail, so that its client sees it break off even if
-// a recovery swallows http.ErrAbortHandler. It reports whether it has reached the connection.
+// a recovery swallows http.ErrAbortHandler. It reports whether it has reached the connection. That includes one
+// which is closed already, as it is after [Reset].
 //
 // Unlike an http.ResponseController, it also passes the wrappers that embed a ResponseWriter and lack Unwrap,
 // such as that of gin-contrib/gzip.
 func Abort(w http.ResponseWriter) (reached bool) {
 	for ; w != nil; w = wrappedBy(w) {
-		if StopWrites(w) == nil {
+		if err := StopWrites(w); err == nil || errors.Is(err, net.ErrClosed) {
 			return true
 		}
 	}
@@ -31,28 +34,28 @@ func wrappedBy(w http.ResponseWriter) http.ResponseWriter {
 		return wrapper.Unwrap()
 	}
 	// A wrapper with a header of its own records a separate response, as those of timeouts and caches do.
-	inner := embeddedIn(w)
+	inner := fieldOf[http.ResponseWriter](w, "ResponseWriter")
 	if inner == nil || !SameResponse(w.Header(), inner.Header()) {
 		return nil
 	}
 	return inner
 }
 
-// embeddedIn returns the field ResponseWriter of w, or nil.
-func embeddedIn(w http.ResponseWriter) http.ResponseWriter {
-	wrapper := reflect.Indirect(reflect.ValueOf(w))
-	if wrapper.Kind() != reflect.Struct {
-		return nil
+// fieldOf returns the exported field of wrapper that has this name and the type T, or the zero value.
+func fieldOf[T any](wrapper any, name string) (inner T) {
+	outer := reflect.Indirect(reflect.ValueOf(wrapper))
+	if outer.Kind() != reflect.Struct {
+		return inner
 	}
-	field, found := wrapper.Type().FieldByName("ResponseWriter")
+	field, found := outer.Type().FieldByName(name)
 	if !found {
-		return nil
+		return inner
 	}
-	value, err := wrapper.FieldByIndexErr(field.Index)
+	value, err := outer.FieldByIndexErr(field.Index)
 	if err != nil || !value.CanInterface() {
-		return nil
+		return inner
 	}
-	inner, _ := reflect.TypeAssert[http.ResponseWriter](value)
+	inner, _ = reflect.TypeAssert[T](value)
 	return inner
 }
 

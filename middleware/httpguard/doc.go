@@ -79,8 +79,8 @@
 // ReleaseWithin if the store does not answer, so choose a WriteTimeout that leaves room for it.
 //
 // If a response exceeds 64 KiB or the handler flushes it, only its end is held back. After a lost lease such a response
-// breaks off. An HTTP/1.0 client notices that only if there is a Content-Length. No client does if a recovery outside
-// swallows the panic with [http.ErrAbortHandler], and a TimeoutHandler lies between it and the lock.
+// breaks off. The client does not notice that if a recovery outside swallows the panic with [http.ErrAbortHandler], and
+// a TimeoutHandler lies between it and the lock.
 //
 // With guard.Keep or guard.ReleaseWithin(0), the response does not wait for the release. The client then gets the 500
 // only if the loss was noticed while the handler ran.
@@ -148,9 +148,21 @@
 // miss a cut if the whole body was buffered until after the cancellation, and the wrapper then calls WriteHeader. That
 // is why compression belongs outside them, and why gin and echo need the Track of their own modules.
 //
+// # Responses that break off
+//
 // A response breaks off by a panic with ErrAbortHandler and an expired write deadline. The client misses both only
 // if a recovery outside swallows the panic and a wrapper hides the connection. A wrapper does not hide it if it has
 // Unwrap, or if it embeds the ResponseWriter and shares its header.
+//
+// In HTTP/1.0, which nginx uses by default before its release 1.29.7, closing the connection completes a body. The
+// middlewares therefore hijack such a connection and reset it. All three also do that for a handler that panics with
+// ErrAbortHandler after its response has begun. The server's ErrorLog gets a line if a middleware outside, such as
+// compression, writes afterwards. Let a proxy use HTTP/1.1 if you can, because HTTP/1.0 has these limits:
+//
+//   - A Unix socket cannot be reset. Neither can a connection that is hidden by a wrapper of the ResponseWriter, or by
+//     a listener whose connections neither embed the original nor have the method NetConn.
+//   - There is no reset if the process ends or Server.Close is called while a handler is still running, or if a
+//     handler panics with another value and the Guard has not cancelled it.
 //
 // [manual]: https://github.com/holdfast-go/holdfast/blob/main/docs/http-grpc.md
 package httpguard

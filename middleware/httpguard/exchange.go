@@ -34,7 +34,7 @@ func (m *route) newExchange(w http.ResponseWriter, r *http.Request, body io.Read
 func (x *exchange) run(ctx context.Context) error {
 	x.ran, x.out.ctx = true, ctx
 	inner := x.request.WithContext(context.WithValue(ctx, begunKey{}, true))
-	inner.Body = x.body
+	inner.Body, x.out.request = x.body, inner
 	defer handBack(x.request, inner)
 	returned := false
 	defer func() {

@@ -149,7 +149,7 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 	inner.Body = body
 	defer handBack(r, inner)
 
-	out, returned := newCapture(ctx, w), false
+	out, returned := newCapture(ctx, w, inner), false
 	defer func() {
 		if !returned { // The handler has panicked or called runtime.Goexit.
 			done()

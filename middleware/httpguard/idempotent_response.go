@@ -81,8 +81,8 @@ type capture struct {
 	flushed bool
 }
 
-func newCapture(ctx context.Context, w http.ResponseWriter) *capture {
-	return &capture{out: writer{ResponseWriter: w, ctx: ctx, notes: httpadapter.NotesOf(w)}, before: w.Header().Clone()}
+func newCapture(ctx context.Context, w http.ResponseWriter, r *http.Request) *capture {
+	return &capture{out: writer{ResponseWriter: w, ctx: ctx, request: r, notes: httpadapter.NotesOf(w)}, before: w.Header().Clone()}
 }
 
 func (c *capture) Header() http.Header    { return c.out.Header() }

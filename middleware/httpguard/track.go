@@ -51,6 +51,7 @@ func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ctx = context.WithValue(ctx, begunKey{}, &trackedWork{out: out, header: w.Header()})
 	}
 	inner := r.WithContext(ctx)
+	out.request = inner
 	defer handBack(r, inner)
 	defer name.adoptPattern(inner)
 	before := maps.Clone(w.Header())
@@ -60,7 +61,10 @@ func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			out.discard(before)
 		}
 	}()
-	m.next.ServeHTTP(out.expose(), inner)
+	if aborted := m.run(out.expose(), inner); aborted {
+		out.resetIfNeeded()
+		panic(http.ErrAbortHandler)
+	}
 	returned = true
 	if err := out.unfinishedBehindRouter(); err != nil {
 		m.retract(out, r, r.Body, before, err)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/internal/httpadapter"
 )
 
 // This file decides whether a handler that has returned may have left its work unfinished, and keeps its
@@ -162,14 +161,14 @@ func clientLeft(r *http.Request, err error) bool {
 // receive. body is that of the request, and before is the header as the handler found it.
 func (m *route) retract(out *writer, r *http.Request, body io.ReadCloser, before http.Header, err error) {
 	switch w := out.ResponseWriter; {
-	case !out.sent && !out.bypassed():
+	case !out.begun():
 		out.noteReplaced()
 		replace(w.Header(), before)
 		noteLost(r)
 		m.callRespond(r.Context(), w, r, body, err)
 		out.ResponseWriter, out.over = answered{}, true
 	case clientLeft(r, err): // Streams and downloads often end so, and a recovery outside would log each panic.
-		_ = httpadapter.StopWrites(w) // Not every writer has a deadline.
+		out.abort()
 	default:
 		out.breakOff()
 	}

@@ -38,6 +38,7 @@ type writer struct {
 	over     bool // what is written from now on is sent as it comes
 
 	ctx         context.Context // of the handler
+	request     *http.Request   // It is the one that the handler got.
 	tracked     bool            // It is the writer of Track, which buffers only a response that begins after a cancellation.
 	provisional bool            // The status is an implicit 200 from before ctx ended, so the work may have gone on.
 	confirmed   bool            // The status is that of a WriteHeader after the Guard had cancelled ctx.
@@ -177,30 +178,6 @@ func (w *writer) end() {
 		_ = w.send(0) // the client may be gone
 	}
 	w.over, w.tracked = true, false
-}
-
-// breakOff aborts the response and the handlers around it.
-func (w *writer) breakOff() {
-	w.abort()
-	panic(http.ErrAbortHandler)
-}
-
-// abort keeps the rest of the response from the client, even if a middleware outside recovers from the panic
-// that follows, as gin's Recovery does.
-func (w *writer) abort() {
-	if !w.hijacked {
-		httpadapter.Abort(w.ResponseWriter)
-	}
-}
-
-// discard leaves a clean response to whoever recovers from a panic, or keeps one that has begun
-// from looking complete. before is the header as the handler found it.
-func (w *writer) discard(before http.Header) {
-	if w.sent || w.bypassed() {
-		w.abort()
-		return
-	}
-	replace(w.Header(), before)
 }
 
 // FlushError is where a ResponseController flushes. It answers as the original does, with
