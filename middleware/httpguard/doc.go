@@ -107,8 +107,6 @@
 // A request that meets no fault gets the same status, headers and body as without these middlewares, also behind
 // compression and a recovery. These are the exceptions:
 //
-//   - Set the Content-Type yourself. New and Idempotent call WriteHeader before they pass the body on, so
-//     httptest.ResponseRecorder and the compression of gorilla/handlers do not detect one. net/http does.
 //   - Idempotent has the limits that its comment lists, and discards what a handler has written before a panic.
 //   - Under New and Idempotent, a panic with ErrAbortHandler breaks the response off even if a recovery swallows it, and
 //     a logger outside sees nothing of what was buffered.

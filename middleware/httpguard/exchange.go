@@ -33,8 +33,8 @@ func (m *route) newExchange(w http.ResponseWriter, r *http.Request, body io.Read
 // run calls the handler, and returns an error if that has left its response unfinished.
 func (x *exchange) run(ctx context.Context) error {
 	x.ran, x.out.ctx = true, ctx
-	inner := x.request.WithContext(context.WithValue(ctx, begunKey{}, true))
-	inner.Body, x.out.request = x.body, inner
+	inner := x.out.requestFor(context.WithValue(ctx, begunKey{}, true), x.request)
+	inner.Body = x.body
 	defer handBack(x.request, inner)
 	returned := false
 	defer func() {

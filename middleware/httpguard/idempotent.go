@@ -118,7 +118,7 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		m.refuse(w, r, body, err)
 	case earlier != nil:
-		earlier.replay(w)
+		earlier.replay(r.Context(), w)
 		noteFinished(w, r)
 	default:
 		m.serveFirst(w, r, body, c)
@@ -145,11 +145,12 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 	}
 	var lost atomic.Bool
 	ctx = context.WithValue(context.WithValue(ctx, claimedKey{name: c.name.String()}, true), lostKey{}, &lost)
-	inner := r.WithContext(context.WithValue(ctx, begunKey{}, true))
+	out := newCapture(ctx, w)
+	inner := out.out.requestFor(context.WithValue(ctx, begunKey{}, true), r)
 	inner.Body = body
 	defer handBack(r, inner)
 
-	out, returned := newCapture(ctx, w, inner), false
+	returned := false
 	defer func() {
 		if !returned { // The handler has panicked or called runtime.Goexit.
 			done()

@@ -63,10 +63,28 @@ func applyChanges(h http.Header, changes []headerChange) {
 	}
 }
 
-func (r *response) replay(w http.ResponseWriter) {
+const replayedHeader = "Idempotent-Replayed"
+
+// explicitStatus is stored among the header changes of a 200 that has a body and no type, if that did not begin with
+// Write. Its replay must begin in the same way, or it could get another type. As a change it has no effect in any
+// release, since each sets this header afterwards, so the format stays the same.
+var explicitStatus = headerChange{Name: []byte(replayedHeader)}
+
+func isExplicitStatus(change headerChange) bool {
+	return string(change.Name) == replayedHeader && len(change.Values) == 0
+}
+
+// mayBeginWithWrite reports whether Write alone would send the status of r.
+func (r *response) mayBeginWithWrite() bool { return r.Status == http.StatusOK && len(r.Body) > 0 }
+
+func (r *response) replay(ctx context.Context, w http.ResponseWriter) {
 	applyChanges(w.Header(), r.Header)
-	w.Header().Set("Idempotent-Replayed", "true")
-	w.WriteHeader(r.Status)
+	w.Header().Set(replayedHeader, "true")
+	if r.mayBeginWithWrite() && !slices.ContainsFunc(r.Header, isExplicitStatus) {
+		beginImplicitly(ctx, w)
+	} else {
+		w.WriteHeader(r.Status)
+	}
 	_, _ = w.Write(r.Body) //nolint:gosec,nolintlint // The body is the handler's own. G705 fires only in some runs.
 	applyChanges(w.Header(), r.Trailer)
 	if r.Flushed {
@@ -81,8 +99,8 @@ type capture struct {
 	flushed bool
 }
 
-func newCapture(ctx context.Context, w http.ResponseWriter, r *http.Request) *capture {
-	return &capture{out: writer{ResponseWriter: w, ctx: ctx, request: r, notes: httpadapter.NotesOf(w)}, before: w.Header().Clone()}
+func newCapture(ctx context.Context, w http.ResponseWriter) *capture {
+	return &capture{out: writer{ResponseWriter: w, ctx: ctx, notes: httpadapter.NotesOf(w)}, before: w.Header().Clone()}
 }
 
 func (c *capture) Header() http.Header    { return c.out.Header() }
@@ -128,10 +146,14 @@ func (c *capture) response() *response {
 		return nil
 	}
 	status, header := c.chosen()
-	return &response{
+	r := &response{
 		Status: status, Body: slices.Clone(c.out.draft), Flushed: c.flushed,
 		Header: headerChanges(c.before, header), Trailer: headerChanges(header, c.Header()),
 	}
+	if r.mayBeginWithWrite() && needsDetection(header) && !c.out.implicit {
+		r.Header = append(r.Header, explicitStatus)
+	}
+	return r
 }
 
 func (c *capture) send() {

@@ -111,19 +111,32 @@ func TestALargeResponseIsUnknownOnlyIfTheHandlerLeftItIncomplete(t *testing.T) {
 	}
 }
 
-// compressing changes the header in WriteHeader, as compression does.
-type compressing struct{ http.ResponseWriter }
+// compressing changes the header when the response begins, as compression does.
+type compressing struct {
+	http.ResponseWriter
+	begun bool
+}
 
-func (w compressing) WriteHeader(int) {
+func (w *compressing) WriteHeader(int) {
+	w.begun = true
 	w.Header().Del("Content-Length")
 	w.Header().Set("Content-Encoding", "gzip")
 }
 
+func (w *compressing) Write(p []byte) (int, error) {
+	if !w.begun {
+		w.WriteHeader(http.StatusOK)
+	}
+	return w.ResponseWriter.Write(p)
+}
+
 func TestTheHeaderOfCompressionOutsideIsKept(t *testing.T) {
-	w := httptest.NewRecorder()
-	httpguard.New(inMemory(t), httpguard.Header("User"))(scripted("declare write write")).ServeHTTP(compressing{w}, payment())
-	assert.Equal(t, "gzip", w.Header().Get("Content-Encoding"))
-	assert.Empty(t, w.Header().Get("Content-Length"))
+	for _, script := range []string{"declare write write", "declare 200 write write"} {
+		w := httptest.NewRecorder()
+		httpguard.New(inMemory(t), httpguard.Header("User"))(scripted(script)).ServeHTTP(&compressing{ResponseWriter: w}, payment())
+		assert.Equal(t, "gzip", w.Header().Get("Content-Encoding"), script)
+		assert.Empty(t, w.Header().Get("Content-Length"), script)
+	}
 }
 
 func TestAnAbortReachesTheClientEvenIfARecoverySwallowsIt(t *testing.T) {

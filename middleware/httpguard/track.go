@@ -48,10 +48,9 @@ func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer done()
 	out := &writer{ResponseWriter: w, ctx: ctx, head: r.Method == http.MethodHead, over: true, tracked: true, notes: httpadapter.NotesOf(w)}
 	if !begun(r) {
-		ctx = context.WithValue(ctx, begunKey{}, &trackedWork{out: out, header: w.Header()})
+		ctx = context.WithValue(ctx, begunKey{}, &trackedWork{out: out})
 	}
-	inner := r.WithContext(ctx)
-	out.request = inner
+	inner := out.requestFor(ctx, r)
 	defer handBack(r, inner)
 	defer name.adoptPattern(inner)
 	before := maps.Clone(w.Header())
@@ -76,11 +75,5 @@ func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // trackedWork is one request under Track.
 type trackedWork struct {
 	out      *writer
-	header   http.Header
 	unlocked atomic.Bool // ServeUnlocked has run a handler.
-}
-
-// isAnsweredBy reports whether w leads to the response of this request, as opposed to that of a sub-request.
-func (t *trackedWork) isAnsweredBy(w http.ResponseWriter) bool {
-	return httpadapter.SameResponse(w.Header(), t.header)
 }

@@ -116,23 +116,6 @@ func fromGuard(cause error) bool {
 	return errors.Is(cause, guard.ErrLost) || errors.Is(cause, guard.ErrClosed)
 }
 
-// noteFinished tells the middlewares outside that the response in w is that of a handler which has finished.
-// They cannot see that if the request was cancelled since, for example during the release.
-func noteFinished(w http.ResponseWriter, r *http.Request) {
-	if !cancelledByGuard(r.Context()) {
-		return
-	}
-	if outer, ok := unwrapTo[interface{ markFinished() }](w); ok {
-		outer.markFinished()
-	}
-	if work, ok := r.Context().Value(begunKey{}).(*trackedWork); ok && work.isAnsweredBy(w) {
-		work.out.markFinished()
-	}
-}
-
-func (w *writer) markFinished()  { w.finished.Store(true) }
-func (c *capture) markFinished() { c.out.markFinished() }
-
 // contentLength returns -1 if h has no valid one.
 func contentLength(h http.Header) int64 {
 	text := h.Get("Content-Length")

@@ -42,7 +42,12 @@ type writer struct {
 	tracked     bool            // It is the writer of Track, which buffers only a response that begins after a cancellation.
 	provisional bool            // The status is an implicit 200 from before ctx ended, so the work may have gone on.
 	confirmed   bool            // The status is that of a WriteHeader after the Guard had cancelled ctx.
-	finished    atomic.Bool     // A middleware inside has seen the handler finish; see noteFinished.
+	implicit    bool            // The handler has begun its response with Write.
+
+	// The middlewares inside use these, perhaps from another goroutine.
+	shared        http.Header // It is the map that Header returned when the handler began.
+	finished      atomic.Bool // One has seen the handler finish; see noteFinished.
+	statusOmitted atomic.Bool // One has left out its WriteHeader; see noteStatusOmitted.
 
 	notes *httpadapter.Notes // They are nil unless the original is the writer of a framework's adapter.
 }
@@ -73,14 +78,22 @@ func (w *writer) setStatus(status int) {
 
 // beginBody sets the implicit 200 if the handler has chosen no status.
 func (w *writer) beginBody() {
-	if w.status == 0 {
-		w.setStatus(http.StatusOK)
+	if w.status != 0 {
+		return
+	}
+	w.setStatus(http.StatusOK)
+	if w.statusOmitted.Load() {
+		w.confirmed = cancelledByGuard(w.ctx)
+	} else {
 		w.provisional = !ended(w.ctx)
 	}
 }
 
 func (w *writer) Write(p []byte) (int, error) {
-	w.beginBody()
+	if w.status == 0 {
+		w.implicit = true
+		w.beginBody()
+	}
 	if w.over {
 		n, err := w.ResponseWriter.Write(p)
 		w.size += int64(n)
@@ -111,7 +124,7 @@ func hasBody(status int) bool {
 // pass sends the draft and p, but for the end.
 func (w *writer) pass(p []byte) error {
 	if !w.sent {
-		defer w.restoreHeader(w.sendStatus())
+		defer w.restoreHeader(w.sendStatus(len(w.draft) + len(p) - endMost))
 	}
 	if len(p) < endMost {
 		w.draft = append(w.draft, p...)
@@ -127,10 +140,10 @@ func (w *writer) pass(p []byte) error {
 
 // send sends the draft but for its last bytes.
 func (w *writer) send(but int) error {
-	if !w.sent {
-		defer w.restoreHeader(w.sendStatus())
-	}
 	n := max(0, len(w.draft)-but)
+	if !w.sent {
+		defer w.restoreHeader(w.sendStatus(n))
+	}
 	if n == 0 {
 		return nil
 	}
@@ -140,12 +153,17 @@ func (w *writer) send(but int) error {
 }
 
 // sendStatus sends the status with the header as it was when the handler chose that. It returns the header as it
-// has become since, with trailers and with changes that came too late.
-func (w *writer) sendStatus() (later http.Header) {
+// has become since, with trailers and with changes that came too late. following is the number of bytes that
+// the caller writes next.
+func (w *writer) sendStatus(following int) (later http.Header) {
 	w.sent = true
 	later = maps.Clone(w.Header())
 	replace(w.Header(), w.headers)
-	w.ResponseWriter.WriteHeader(w.status)
+	if w.implicit && following > 0 {
+		beginImplicitly(w.ctx, w.ResponseWriter)
+	} else {
+		w.ResponseWriter.WriteHeader(w.status)
+	}
 	return later
 }
 
