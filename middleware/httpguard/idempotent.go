@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -45,6 +46,10 @@ var (
 //	500  the first request panicked, was cut short, or its process died (guard.ErrLost)
 //	503  the store is unreachable, and this request was not processed     Retry-After
 //
+// Whatever consumes the body must come after Idempotent, unless it restores the body or parses it as the request's
+// form. Otherwise a key that is reused with another body gets the first response instead of 422. Idempotent logs that
+// mistake as an error, once for each route. It cannot see it in a body of unknown length, or one that was read in part.
+//
 // Every status that the handler chose is replayed, including 5xx, because a failed handler may have
 // done part of its work. The exceptions declare that it did nothing, and free the key: a 409, 429 or
 // 503 that has a Retry-After header, a 307 or 308, and what [FreeKeyIf] adds. A handler that chooses no status has
@@ -78,14 +83,16 @@ func Idempotent(locks *guard.Guard, caller Key, keep time.Duration, opts ...Opti
 		panic(fmt.Sprintf("httpguard: Idempotent: keep is %v: want 1s to 366 days", keep))
 	}
 	newRoute := routes(locks, idempotencyKey(caller), append([]Option{ReadAhead(1 << 20)}, opts...))
+	consumedOn := new(sync.Map) // Some routers, such as gorilla/mux, apply a middleware again for each request.
 	return func(next http.Handler) http.Handler {
-		return &idempotent{newRoute(next), keep}
+		return &idempotent{newRoute(next), keep, consumedOn}
 	}
 }
 
 type idempotent struct {
 	*route
-	keep time.Duration
+	keep       time.Duration
+	consumedOn *sync.Map // Its keys are the patterns for which logConsumed has logged.
 }
 
 // claimedKey marks the context of a handler with the name that was claimed for it. Without it a
@@ -103,7 +110,7 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	request, body := "", r.Body
 	if err == nil {
-		request, body, err = readRequest(w, r, m.ahead)
+		request, body, err = m.readRequest(w, r)
 	}
 	if err != nil {
 		m.refuse(w, r, body, err)

@@ -123,10 +123,13 @@ func digest(parts []string, last []byte) string {
 }
 
 // readRequest returns the fingerprint of r, and a body to replace the one that it has read, also with an error.
-func readRequest(w http.ResponseWriter, r *http.Request, limit int64) (request string, body io.ReadCloser, err error) {
+func (m *idempotent) readRequest(w http.ResponseWriter, r *http.Request) (request string, body io.ReadCloser, err error) {
 	var data []byte
 	if r.Body != nil {
-		data, err = io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+		data, err = io.ReadAll(http.MaxBytesReader(w, r.Body, m.ahead))
+	}
+	if wasConsumed(r, data, err) {
+		m.logConsumed(r)
 	}
 	if err != nil {
 		return "", brokenBody(data, err), unreadable(r, err)

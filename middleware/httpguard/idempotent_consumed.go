@@ -1,0 +1,61 @@
+package httpguard
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"log/slog"
+	"mime"
+	"net/http"
+)
+
+// This file notices a middleware that has read the request's body before Idempotent. All bodies then have the same
+// fingerprint, so a key that is reused with another amount gets the first response.
+
+// emptyCompressed is the most that an empty body takes when it is compressed. gzip needs 20 to 28 bytes for one,
+// unless it stores a file name, and the other codings need less.
+const emptyCompressed = 32
+
+// wasConsumed reports whether the body of r had been read already. rest and err are the result of reading it again.
+//
+// A rest that is only shorter than the Content-Length proves nothing, because a middleware may have decoded or
+// rewritten the body.
+func wasConsumed(r *http.Request, rest []byte, err error) bool {
+	if err != nil {
+		return errors.Is(err, http.ErrBodyReadAfterClose)
+	}
+	hasContent := len(bytes.TrimSpace(rest)) > 0 // A JSON decoder can leave the final newline.
+	if hasContent || isParsedForm(r) {
+		return false
+	}
+	if isCompressed(r) {
+		return r.ContentLength > emptyCompressed
+	}
+	return r.ContentLength > int64(len(rest))
+}
+
+// isParsedForm reports whether the body has gone into the form of r, which is part of the fingerprint.
+func isParsedForm(r *http.Request) bool {
+	if r.PostForm == nil {
+		return false
+	}
+	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	return kind == "application/x-www-form-urlencoded" || kind == "multipart/form-data"
+}
+
+// isCompressed reports whether the Content-Length of r may be that of a compressed body. gin-contrib/gzip deletes
+// the header when it installs its reader.
+func isCompressed(r *http.Request) bool {
+	_, decompressed := r.Body.(*gzip.Reader)
+	return decompressed || r.Header.Get("Content-Encoding") != ""
+}
+
+// logConsumed logs the mistake once for each pattern of the router.
+func (m *idempotent) logConsumed(r *http.Request) {
+	if _, logged := m.consumedOn.LoadOrStore(r.Pattern, true); logged {
+		return
+	}
+	slog.ErrorContext(r.Context(), "httpguard: the request's body was read before Idempotent, which therefore cannot "+
+		"refuse a key that is reused with another body; put whatever reads the body after Idempotent",
+		"class", m.locks.Label(), "route", r.Pattern)
+}
