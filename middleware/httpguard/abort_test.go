@@ -165,7 +165,8 @@ func TestACutResponseBreaksOffOverHTTP10WithTLS(t *testing.T) {
 // countingListener wraps its connections as netutil.LimitListener does, which needs to see each Close.
 type countingListener struct {
 	net.Listener
-	open atomic.Int32
+	open    atomic.Int32
+	keepTCP bool // Its connections keep the methods of a net.TCPConn.
 }
 
 func (l *countingListener) Accept() (net.Conn, error) {
@@ -174,6 +175,9 @@ func (l *countingListener) Accept() (net.Conn, error) {
 		return nil, err
 	}
 	l.open.Add(1)
+	if tcp, ok := conn.(*net.TCPConn); ok && l.keepTCP {
+		return countedTCPConn{tcp, l}, nil
+	}
 	return countedConn{conn, l}, nil
 }
 
@@ -187,14 +191,23 @@ func (c countedConn) Close() error {
 	return c.Conn.Close()
 }
 
+type countedTCPConn struct {
+	*net.TCPConn
+	listener *countingListener
+}
+
+func (c countedTCPConn) Close() error { return countedConn{c.TCPConn, c.listener}.Close() }
+
 func TestAResetPassesTheWrapperOfAListenerAndClosesIt(t *testing.T) {
-	s := listening(t, newExport(t, "track lock", "lose"))
-	listener := &countingListener{Listener: s.Listener}
-	s.Listener = listener
-	s.Start()
-	_, err := readOverHTTP10(t, s, payment())
-	require.Error(t, err)
-	eventually(t, "the wrapper is closed once", func() bool { return listener.open.Load() == 0 })
+	for _, keepTCP := range []bool{false, true} {
+		s := listening(t, newExport(t, "track lock", "lose"))
+		listener := &countingListener{Listener: s.Listener, keepTCP: keepTCP}
+		s.Listener = listener
+		s.Start()
+		_, err := readOverHTTP10(t, s, payment())
+		require.Error(t, err, "with keepTCP %v", keepTCP)
+		eventually(t, "the wrapper is closed once", func() bool { return listener.open.Load() == 0 })
+	}
 }
 
 // The server logs each write to a hijacked connection, so other versions of HTTP must do without a reset.

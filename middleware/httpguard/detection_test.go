@@ -151,6 +151,22 @@ func TestAnImplicit200OfAFinishedHandlerOutlastsTheDeadline(t *testing.T) {
 	}
 }
 
+func TestAnImplicit200OfAFinishedHandlerOutlastsAShutdownDuringTheRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		outer, inner := inMemory(t), newLocks(t)
+		inner.store.release = func(ctx context.Context, lease guard.Lease) error {
+			over, cancel := context.WithCancel(ctx)
+			cancel()
+			go func() { _ = outer.Shutdown(over) }()
+			time.Sleep(time.Millisecond)
+			return inner.store.Store.Release(ctx, lease)
+		}
+		h := stacked(outer, "idempotent track", stacked(inner.Guard, "lock", writeReceipt).ServeHTTP)
+		assert.Equal(t, receipt, answers(t, h, payment(), http.StatusOK).Body.String())
+		time.Sleep(time.Minute) // The shutdown ends.
+	})
+}
+
 func TestTheResponseOfASubRequestDoesNotVouchForItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		locks := inMemory(t)

@@ -107,6 +107,7 @@
 // A request that meets no fault gets the same status, headers and body as without these middlewares, also behind
 // compression and a recovery. These are the exceptions:
 //
+//   - A writer that detects the Content-Type in the first Write sees all that was buffered, as net/http does.
 //   - Idempotent has the limits that its comment lists, and discards what a handler has written before a panic.
 //   - Under New and Idempotent, a panic with ErrAbortHandler breaks the response off even if a recovery swallows it, and
 //     a logger outside sees nothing of what was buffered.
