@@ -6,19 +6,46 @@ import (
 	"net/http"
 )
 
-// Reset does what [Abort] does, and then closes the connection with a TCP reset. HTTP/1.0 has no other way to show
-// that a body without a Content-Length is incomplete, because an orderly close is its regular end. A connection
-// that cannot be reset, such as a Unix socket, is only closed.
+// Reset closes the connection under w with a TCP reset. HTTP/1.0 has no other way to show that a body without a
+// Content-Length is incomplete, because an orderly close is its regular end. A connection that cannot be reset, such
+// as a Unix socket, is only closed.
 //
-// Reset reports whether it has hijacked the connection, after which the server does not clean up for the request.
+// Reset reports whether it has hijacked the connection. The server then does not clean up for the request, logs each
+// further write, and panics at a Flush.
 func Reset(w http.ResponseWriter) (hijacked bool) {
-	// Hijack flushes, which must neither block nor send more of the response. And a writer that hides the
-	// connection may record a separate response, whose failure is not the client's concern.
-	if !Abort(w) {
+	server := stopServersWriter(w)
+	return server != nil && hijackAndReset(server)
+}
+
+// ResetIfConnected is [Reset], unless the server has seen the client hang up. It misses that if somebody has
+// received from the channel of CloseNotify.
+func ResetIfConnected(w http.ResponseWriter) (hijacked bool) {
+	server := stopServersWriter(w)
+	notifier, ok := server.(interface{ CloseNotify() <-chan bool })
+	if !ok {
 		return false
 	}
-	// The wrappers are left out because gin's refuses to hijack once the body has begun.
-	conn, _, err := http.NewResponseController(innermost(w)).Hijack()
+	hungUp := len(notifier.CloseNotify()) > 0 // The request's context would also end for other reasons.
+	return !hungUp && hijackAndReset(server)
+}
+
+// stopServersWriter returns the innermost writer under w, or nil if it cannot make its writes fail. That writer may
+// then record a separate response, whose failure is not the client's concern.
+//
+// The wrappers are left out because gin's refuses to hijack once the body has begun. The writes have to fail because
+// Hijack flushes, which must neither block nor send more of the response.
+func stopServersWriter(w http.ResponseWriter) http.ResponseWriter {
+	for inner := w; inner != nil; inner = wrappedBy(inner) {
+		w = inner
+	}
+	if StopWrites(w) != nil {
+		return nil
+	}
+	return w
+}
+
+func hijackAndReset(server http.ResponseWriter) (hijacked bool) {
+	conn, _, err := http.NewResponseController(server).Hijack()
 	if err != nil {
 		return false
 	}
@@ -29,13 +56,6 @@ func Reset(w http.ResponseWriter) (hijacked bool) {
 	}
 	_ = conn.Close()
 	return true
-}
-
-func innermost(w http.ResponseWriter) http.ResponseWriter {
-	for inner := w; inner != nil; inner = wrappedBy(inner) {
-		w = inner
-	}
-	return w
 }
 
 // socketOf returns the TCP connection under conn, or nil. It passes TLS, and the wrappers that embed a connection,

@@ -30,4 +30,13 @@ func absorbAbort(c *gin.Context, w gin.ResponseWriter) {
 		_ = c.Error(http.ErrAbortHandler)
 	}
 	c.Abort()
+	if reset := w.Written() && !c.Request.ProtoAtLeast(1, 1); reset {
+		c.Writer = resetWriter{closedWriter{w}}
+	}
 }
+
+// resetWriter keeps the middlewares outside from a connection that httpguard has hijacked to reset it. The server
+// would log their writes, and panic at a Flush.
+type resetWriter struct{ closedWriter }
+
+func (resetWriter) Flush() {}

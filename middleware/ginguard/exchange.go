@@ -62,14 +62,17 @@ func (x *exchange) runChain(w http.ResponseWriter, r *http.Request) {
 	x.handler = newHandlerWriter(x, w)
 	x.slot.ResponseWriter = &x.handler
 	c.Writer = &x.slot
-	defer x.endChain()
+	defer x.endChain(r)
 	c.Next()
 	if abortWasRecovered(c) {
 		panic(http.ErrAbortHandler)
 	}
 }
 
-func (x *exchange) endChain() {
+// endChain gets the request that httpguard has made for the handlers, which they may have replaced since.
+func (x *exchange) endChain(given *http.Request) {
+	// httpguard removes the uploaded files if it resets the connection.
+	given.MultipartForm = cmp.Or(x.gin.Request.MultipartForm, given.MultipartForm)
 	x.returned = true
 	x.handler.end()
 	x.notes.Failed = x.failed()

@@ -85,3 +85,39 @@ func exportOverHTTP10(t *testing.T, order string, cut fault) (failed bool, logge
 	failed = failsOverHTTP10(t, serve(t, router, false))
 	return failed, <-lines
 }
+
+func TestAMiddlewareOutsideTrackCanFlushAfterAReset(t *testing.T) {
+	router, panicked := gin.New(), make(chan any, 1)
+	router.Use(func(c *gin.Context) {
+		defer func() { panicked <- recover() }()
+		c.Next()
+		c.Writer.Flush()
+	})
+	router.POST("/orders/:id", append(chain(newLocks(t), manualOrder+" lock"), ways["Flush"], ways["ErrAbortHandler"])...)
+	assert.True(t, failsOverHTTP10(t, serve(t, router, false)))
+	assert.Nil(t, <-panicked)
+}
+
+func TestAResetRemovesTheUploadOfARequestThatAMiddlewareHasReplaced(t *testing.T) {
+	uploads := t.TempDir()
+	t.Setenv("TMPDIR", uploads)
+	upload := func(c *gin.Context) {
+		c.Request = c.Request.WithContext(c.Request.Context()) // A middleware that sets a deadline does this.
+		c.Request.Header.Set("Content-Type", "multipart/form-data; boundary=b")
+		c.Request.Body = io.NopCloser(strings.NewReader("--b\r\nContent-Disposition: form-data; name=f; filename=a\r\n\r\n42\r\n--b--\r\n"))
+		assert.NoError(t, c.Request.ParseMultipartForm(0))
+	}
+	for _, order := range []string{manualOrder, manualOrder + " lock"} {
+		router, ended := gin.New(), make(chan struct{})
+		router.Use(func(c *gin.Context) {
+			defer close(ended)
+			c.Next()
+		})
+		router.POST("/orders/:id", append(chain(newLocks(t), order), upload, ways["Flush"], ways["ErrAbortHandler"])...)
+		assert.True(t, failsOverHTTP10(t, serve(t, router, false)), order)
+		<-ended
+		files, err := os.ReadDir(uploads)
+		require.NoError(t, err)
+		assert.Empty(t, files, order)
+	}
+}

@@ -235,6 +235,41 @@ func TestAConnectionIsTakenFromTheServerOnlyForACutOverHTTP10(t *testing.T) {
 	assert.Equal(t, http.StateHijacked, <-ended, "HTTP/1.0")
 }
 
+// A reset made the server log the end of each compressed stream whose client had left.
+func TestAClientThatHangsUpIsNotReset(t *testing.T) {
+	for name, waitForHangUp := range map[string]http.HandlerFunc{
+		"context": func(http.ResponseWriter, *http.Request) {},
+		"CloseNotify": func(w http.ResponseWriter, _ *http.Request) {
+			if notifier, ok := w.(interface{ CloseNotify() <-chan bool }); assert.True(t, ok) {
+				<-notifier.CloseNotify()
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var serverHasNoticed func() bool
+			stream := stacked(inMemory(t), "track outer-lock lock", func(w http.ResponseWriter, r *http.Request) {
+				scripted("write flush")(w, r)
+				<-r.Context().Done()
+				assert.Eventually(t, serverHasNoticed, time.Minute, time.Millisecond) // It cancels the context first.
+				waitForHangUp(w, r)
+			})
+			lastWrite := make(chan error, 1)
+			s := live(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				notifier, _ := w.(interface{ CloseNotify() <-chan bool })
+				serverHasNoticed = func() bool { return len(notifier.CloseNotify()) > 0 }
+				stream.ServeHTTP(w, r)
+				_, err := w.Write(nil)
+				lastWrite <- err
+			}))
+			conn, in := dial(t, s, "GET / HTTP/1.0\r\nUser: ann\r\n\r\n")
+			_, err := in.ReadMIMEHeaderAfter("HTTP/1.0 200 OK")
+			require.NoError(t, err)
+			require.NoError(t, conn.Close())
+			assert.NotErrorIs(t, <-lastWrite, http.ErrHijacked)
+		})
+	}
+}
+
 func TestTrackLeavesAnAbortBeforeTheResponseToARecoveryOverHTTP10(t *testing.T) {
 	tracked := stacked(inMemory(t), "recovery track", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	s := live(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -153,15 +153,16 @@
 // if a recovery outside swallows the panic and a wrapper hides the connection. A wrapper does not hide it if it has
 // Unwrap, or if it embeds the ResponseWriter and shares its header.
 //
-// In HTTP/1.0, which nginx uses by default before its release 1.29.7, closing the connection completes a body. The
-// middlewares therefore hijack such a connection and reset it. All three also do that for a handler that panics with
-// ErrAbortHandler after its response has begun. The server's ErrorLog gets a line if a middleware outside, such as
-// compression, writes afterwards. Let a proxy use HTTP/1.1 if you can, because HTTP/1.0 has these limits:
+// In HTTP/1.0, which nginx uses by default before its release 1.29.7, closing the connection completes a body. New,
+// Idempotent and Track therefore hijack such a connection and reset it, also for a handler that panics with
+// ErrAbortHandler after its response has begun. Let a proxy use HTTP/1.1 if you can, because a reset has these limits:
 //
 //   - A Unix socket cannot be reset. Neither can a connection that is hidden by a wrapper of the ResponseWriter, or by
 //     a listener whose connections neither embed the original nor have the method NetConn.
-//   - There is no reset if the process ends or Server.Close is called while a handler is still running, or if a
-//     handler panics with another value and the Guard has not cancelled it.
+//   - There is none if the process ends or Server.Close is called while a handler is still running. Under New and Track
+//     there is none after any other panic, unless the Guard had cancelled the handler.
+//   - If a middleware outside writes afterwards, as compression does, net/http logs that, and it panics at a Flush.
+//     Server.Shutdown does not wait for such a middleware.
 //
 // [manual]: https://github.com/holdfast-go/holdfast/blob/main/docs/http-grpc.md
 package httpguard

@@ -19,7 +19,7 @@ const (
 // which is of no use to a response that is held back.
 func (w *writer) expose() http.ResponseWriter {
 	has := 0
-	f, h := flusher{w}, hijacker{w}
+	f, h, c := flusher{w}, hijacker{w}, notifier{w}
 	if _, ok := w.ResponseWriter.(http.Flusher); ok {
 		has |= canFlush
 	}
@@ -30,8 +30,7 @@ func (w *writer) expose() http.ResponseWriter {
 	if ok {
 		has |= canPush
 	}
-	c, ok := w.ResponseWriter.(closeNotifier)
-	if ok {
+	if _, ok := w.ResponseWriter.(closeNotifier); ok {
 		has |= canCloseNotify
 	}
 	if _, ok := w.ResponseWriter.(io.ReaderFrom); ok && w.tracked {

@@ -48,7 +48,8 @@ var (
 //
 // Whatever consumes the body must come after Idempotent, unless it restores the body or parses it as the request's
 // form. Otherwise a key that is reused with another body gets the first response instead of 422. Idempotent logs that
-// mistake as an error, once for each route. It cannot see it in a body of unknown length, or one that was read in part.
+// mistake as an error, once for each Request.Pattern. It misses a body of unknown length, one that was read in part,
+// a compressed one of up to 32 bytes, and a form that was parsed after its body was gone.
 //
 // Every status that the handler chose is replayed, including 5xx, because a failed handler may have
 // done part of its work. The exceptions declare that it did nothing, and free the key: a 409, 429 or

@@ -24,14 +24,16 @@ func wasConsumed(r *http.Request, rest []byte, err error) bool {
 	if err != nil {
 		return errors.Is(err, http.ErrBodyReadAfterClose)
 	}
-	hasContent := len(bytes.TrimSpace(rest)) > 0 // A JSON decoder can leave the final newline.
-	if hasContent || isParsedForm(r) {
+	hasContent := len(bytes.TrimSpace(rest)) > 0  // A JSON decoder can leave the final newline.
+	mayNotHaveArrived := r.Context().Err() != nil // A middleware that restores the body may have ignored the error.
+	if hasContent || mayNotHaveArrived || isParsedForm(r) {
 		return false
 	}
+	sent := max(r.ContentLength, contentLength(r.Header)) // echo's Decompress leaves only the header.
 	if isCompressed(r) {
-		return r.ContentLength > emptyCompressed
+		return sent > emptyCompressed
 	}
-	return r.ContentLength > int64(len(rest))
+	return sent > int64(len(rest))
 }
 
 // isParsedForm reports whether the body has gone into the form of r, which is part of the fingerprint.

@@ -2,12 +2,14 @@ package httpguard_test
 
 import (
 	"compress/gzip"
+	"context"
 	"crypto/rand"
 	"encoding/json"
 	"io"
 	"log/slog"
 	"maps"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -65,6 +67,18 @@ var earlierSteps = map[string]func(r *http.Request) error{
 		r.Body, err = gzip.NewReader(r.Body)
 		return err
 	},
+	"leave": func(r *http.Request) error {
+		ctx, cancel := context.WithCancel(r.Context())
+		cancel()
+		*r = *r.WithContext(ctx)
+		r.Body = http.NoBody
+		return nil
+	},
+	"length-in-header": func(r *http.Request) error {
+		r.Header.Set("Content-Length", strconv.FormatInt(r.ContentLength, 10))
+		r.ContentLength = -1
+		return nil
+	},
 	"wrap":            func(r *http.Request) error { r.Body = io.NopCloser(r.Body); return nil },
 	"delete-encoding": func(r *http.Request) error { r.Header.Del("Content-Encoding"); return nil },
 	"unknown-length":  func(r *http.Request) error { r.ContentLength = -1; return nil },
@@ -92,28 +106,31 @@ func TestOnlyABodyThatWasConsumedBeforeIdempotentIsLogged(t *testing.T) {
 		body, steps string
 		wantLines   int
 	}{
-		"bound":                        {asJSON, amount, "bind", 1},
-		"bound but for its newline":    {asJSON, amount + "\n", "bind-exactly", 1},
-		"bound after a look at a form": {asJSON, amount, "form bind", 1},
-		"bound in spite of its type":   {asForm, amount, "bind", 1},
-		"bound and closed":             {asJSON, amount, "bind close unknown-length", 1},
-		"decompressed and bound":       {compressed, gzipped(t, amount), "gunzip bind", 1},
-		"a streamed upload":            {asUpload, upload, "stream", 1},
+		"bound":                           {asJSON, amount, "bind", 1},
+		"bound but for its newline":       {asJSON, amount + "\n", "bind-exactly", 1},
+		"bound after a look at a form":    {asJSON, amount, "form bind", 1},
+		"bound in spite of its type":      {asForm, amount, "bind", 1},
+		"bound and closed":                {asJSON, amount, "bind close unknown-length", 1},
+		"decompressed and bound":          {compressed, gzipped(t, amount), "gunzip bind", 1},
+		"decompressed by echo, and bound": {compressed, gzipped(t, amount), "gunzip wrap length-in-header bind", 1},
+		"a streamed upload":               {asUpload, upload, "stream", 1},
 
-		"untouched":                       {asJSON, amount, "", 0},
-		"restored without its spaces":     {asJSON, amount, "restore", 0},
-		"empty":                           {asJSON, "", "", 0},
-		"empty and of unknown length":     {asJSON, "", "unknown-length", 0},
-		"only white space":                {asJSON, " \n", "", 0},
-		"a form":                          {asForm, "amount=10", "form", 0},
-		"a form without fields":           {asForm, "&", "form", 0},
-		"an upload":                       {asUpload, upload, "multipart", 0},
-		"an upload without parts":         {asUpload, emptyForm, "multipart", 0},
-		"compressed":                      {compressed, gzipped(t, amount), "", 0},
-		"decompressed":                    {compressed, gzipped(t, amount), "gunzip delete-encoding", 0},
-		"a decompressed form":             {asForm, gzipped(t, "amount=10"), "gunzip form", 0},
-		"decompressed to nothing":         {compressed, gzipped(t, ""), "gunzip wrap", 0},
-		"decompressed to nothing, by gin": {compressed, gzipped(t, ""), "gunzip delete-encoding", 0},
+		"untouched":                        {asJSON, amount, "", 0},
+		"restored without its spaces":      {asJSON, amount, "restore", 0},
+		"empty":                            {asJSON, "", "", 0},
+		"empty and of unknown length":      {asJSON, "", "unknown-length", 0},
+		"restored after its client left":   {asJSON, amount, "leave", 0},
+		"decompressed to nothing, by echo": {compressed, gzipped(t, ""), "gunzip wrap length-in-header", 0},
+		"only white space":                 {asJSON, " \n", "", 0},
+		"a form":                           {asForm, "amount=10", "form", 0},
+		"a form without fields":            {asForm, "&", "form", 0},
+		"an upload":                        {asUpload, upload, "multipart", 0},
+		"an upload without parts":          {asUpload, emptyForm, "multipart", 0},
+		"compressed":                       {compressed, gzipped(t, amount), "", 0},
+		"decompressed":                     {compressed, gzipped(t, amount), "gunzip delete-encoding", 0},
+		"a decompressed form":              {asForm, gzipped(t, "amount=10"), "gunzip form", 0},
+		"decompressed to nothing":          {compressed, gzipped(t, ""), "gunzip wrap", 0},
+		"decompressed to nothing, by gin":  {compressed, gzipped(t, ""), "gunzip delete-encoding", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			logged, h := captureLog(t), stacked(inMemory(t), "idempotent", ok)

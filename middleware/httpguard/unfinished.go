@@ -151,7 +151,7 @@ func (m *route) retract(out *writer, r *http.Request, body io.ReadCloser, before
 		m.callRespond(r.Context(), w, r, body, err)
 		out.ResponseWriter, out.over = answered{}, true
 	case clientLeft(r, err): // Streams and downloads often end so, and a recovery outside would log each panic.
-		out.abort()
+		out.abortAfterHangUp()
 	default:
 		out.breakOff()
 	}

@@ -49,6 +49,8 @@ type writer struct {
 	finished      atomic.Bool // One has seen the handler finish; see noteFinished.
 	statusOmitted atomic.Bool // One has left out its WriteHeader; see noteStatusOmitted.
 
+	closeNotifyTaken atomic.Bool // The handler has asked for that channel, so it may have received its only value.
+
 	notes *httpadapter.Notes // They are nil unless the original is the writer of a framework's adapter.
 }
 
@@ -302,6 +304,16 @@ func (w hijacker) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 // closeNotifier is http.CloseNotifier, which is deprecated and still asserted by
 // frameworks.
 type closeNotifier interface{ CloseNotify() <-chan bool }
+
+type notifier struct{ *writer }
+
+func (w notifier) CloseNotify() <-chan bool {
+	w.closeNotifyTaken.Store(true)
+	if original, ok := w.ResponseWriter.(closeNotifier); ok {
+		return original.CloseNotify()
+	}
+	return nil // The middleware has answered in the handler's place.
+}
 
 // answered is where a handler's writer leads to once the middleware has answered in its place.
 // Some frameworks answer for a handler after it has returned, and would add a second body.
