@@ -11,40 +11,15 @@ import (
 // as a Unix socket, is only closed.
 //
 // Reset reports whether it has hijacked the connection. The server then does not clean up for the request, logs each
-// further write, and panics at a Flush.
+// further write, and panics at a Flush. Reset therefore leaves the connection alone if the client has hung up.
 func Reset(w http.ResponseWriter) (hijacked bool) {
-	server := stopServersWriter(w)
-	return server != nil && hijackAndReset(server)
-}
-
-// ResetIfConnected is [Reset], unless the server has seen the client hang up. It misses that if somebody has
-// received from the channel of CloseNotify.
-func ResetIfConnected(w http.ResponseWriter) (hijacked bool) {
-	server := stopServersWriter(w)
-	notifier, ok := server.(interface{ CloseNotify() <-chan bool })
-	if !ok {
+	// The wrappers are left out because gin's refuses to hijack once the body has begun.
+	server := innermost(w)
+	// Hijack flushes, which must neither block nor send more of the response. And a writer without a deadline may
+	// record a separate response, whose failure is not the client's concern.
+	if StopWrites(server) != nil || hasHungUp(server) {
 		return false
 	}
-	hungUp := len(notifier.CloseNotify()) > 0 // The request's context would also end for other reasons.
-	return !hungUp && hijackAndReset(server)
-}
-
-// stopServersWriter returns the innermost writer under w, or nil if it cannot make its writes fail. That writer may
-// then record a separate response, whose failure is not the client's concern.
-//
-// The wrappers are left out because gin's refuses to hijack once the body has begun. The writes have to fail because
-// Hijack flushes, which must neither block nor send more of the response.
-func stopServersWriter(w http.ResponseWriter) http.ResponseWriter {
-	for inner := w; inner != nil; inner = wrappedBy(inner) {
-		w = inner
-	}
-	if StopWrites(w) != nil {
-		return nil
-	}
-	return w
-}
-
-func hijackAndReset(server http.ResponseWriter) (hijacked bool) {
 	conn, _, err := http.NewResponseController(server).Hijack()
 	if err != nil {
 		return false
@@ -56,6 +31,20 @@ func hijackAndReset(server http.ResponseWriter) (hijacked bool) {
 	}
 	_ = conn.Close()
 	return true
+}
+
+func innermost(w http.ResponseWriter) http.ResponseWriter {
+	for inner := w; inner != nil; inner = wrappedBy(inner) {
+		w = inner
+	}
+	return w
+}
+
+// hasHungUp reports whether the server has seen the client leave, unless somebody has received that notification.
+// The request's context cannot tell, because it also ends for other reasons.
+func hasHungUp(server http.ResponseWriter) bool {
+	notifier, ok := server.(interface{ CloseNotify() <-chan bool })
+	return ok && len(notifier.CloseNotify()) > 0
 }
 
 // socketOf returns the TCP connection under conn, or nil. It passes TLS, and the wrappers that embed a connection,

@@ -86,6 +86,17 @@ func exportOverHTTP10(t *testing.T, order string, cut fault) (failed bool, logge
 	return failed, <-lines
 }
 
+// Stream takes the channel of CloseNotify, which must not pass for a client that has left.
+func TestAStreamThatLosesItsLockBreaksOffOverHTTP10(t *testing.T) {
+	stream := func(c *gin.Context) {
+		c.Stream(func(io.Writer) bool {
+			c.SSEvent("paid", 1)
+			return false
+		})
+	}
+	assert.True(t, failsOverHTTP10(t, serve(t, cutAfter(t, manualOrder+" lock", stream, loseLock), false)))
+}
+
 func TestAMiddlewareOutsideTrackCanFlushAfterAReset(t *testing.T) {
 	router, panicked := gin.New(), make(chan any, 1)
 	router.Use(func(c *gin.Context) {

@@ -23,32 +23,24 @@ func (w *writer) abort() {
 	w.resetIfNeeded()
 }
 
-// abortAfterHangUp is abort for a request that was cancelled without a cause. Usually its client has left, and a reset
-// would only make the server log the last writes of a compression outside.
+// abortAfterHangUp is abort for a request that was cancelled without a cause, which usually means that its client
+// has left. If the handler has watched for that itself, the server can no longer confirm it.
 func (w *writer) abortAfterHangUp() {
 	httpadapter.Abort(w.ResponseWriter)
-	if w.needsReset() && !w.closeNotifyTaken.Load() {
-		w.noteReset(httpadapter.ResetIfConnected(w.ResponseWriter))
+	if !w.closeNotifyTaken.Load() {
+		w.resetIfNeeded()
 	}
 }
 
+// resetIfNeeded resets the connection if closing it would complete the response, as it does in HTTP/1.0. nginx
+// uses that version by default before its release 1.29.7.
 func (w *writer) resetIfNeeded() {
-	if w.needsReset() {
-		w.noteReset(httpadapter.Reset(w.ResponseWriter))
+	if w.request.ProtoAtLeast(1, 1) || w.hijacked || !w.begun() {
+		return
 	}
-}
-
-// needsReset reports whether closing the connection would complete the response, as it does in HTTP/1.0. nginx uses
-// that version by default before its release 1.29.7.
-func (w *writer) needsReset() bool {
-	return !w.request.ProtoAtLeast(1, 1) && w.begun() && !w.hijacked
-}
-
-// noteReset removes the uploaded files of a request whose connection the server no longer looks after.
-func (w *writer) noteReset(hijacked bool) {
-	w.hijacked = hijacked
-	if form := w.request.MultipartForm; hijacked && form != nil {
-		_ = form.RemoveAll() // The server ignores this error too.
+	w.hijacked = httpadapter.Reset(w.ResponseWriter)
+	if form := w.request.MultipartForm; w.hijacked && form != nil {
+		_ = form.RemoveAll() // The server would have done this, and ignores the error too.
 	}
 }
 

@@ -237,8 +237,9 @@ func TestAConnectionIsTakenFromTheServerOnlyForACutOverHTTP10(t *testing.T) {
 
 // A reset made the server log the end of each compressed stream whose client had left.
 func TestAClientThatHangsUpIsNotReset(t *testing.T) {
-	for name, waitForHangUp := range map[string]http.HandlerFunc{
-		"context": func(http.ResponseWriter, *http.Request) {},
+	for name, giveUp := range map[string]http.HandlerFunc{
+		"a return":                       func(http.ResponseWriter, *http.Request) {},
+		"an abort, as in a ReverseProxy": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 		"CloseNotify": func(w http.ResponseWriter, _ *http.Request) {
 			if notifier, ok := w.(interface{ CloseNotify() <-chan bool }); assert.True(t, ok) {
 				<-notifier.CloseNotify()
@@ -247,11 +248,11 @@ func TestAClientThatHangsUpIsNotReset(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var serverHasNoticed func() bool
-			stream := stacked(inMemory(t), "track outer-lock lock", func(w http.ResponseWriter, r *http.Request) {
+			stream := stacked(inMemory(t), "recovery track outer-lock lock", func(w http.ResponseWriter, r *http.Request) {
 				scripted("write flush")(w, r)
 				<-r.Context().Done()
 				assert.Eventually(t, serverHasNoticed, time.Minute, time.Millisecond) // It cancels the context first.
-				waitForHangUp(w, r)
+				giveUp(w, r)
 			})
 			lastWrite := make(chan error, 1)
 			s := live(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
