@@ -71,8 +71,11 @@ func (x *exchange) runChain(w http.ResponseWriter, r *http.Request) {
 
 // endChain gets the request that httpguard has made for the handlers, which they may have replaced since.
 func (x *exchange) endChain(given *http.Request) {
-	// httpguard removes the uploaded files if it resets the connection.
-	given.MultipartForm = cmp.Or(x.gin.Request.MultipartForm, given.MultipartForm)
+	// httpguard needs the form to remove the uploaded files after a reset. It is copied only if given lacks it,
+	// because a goroutine of the handlers may still be reading their request.
+	if form := x.gin.Request.MultipartForm; form != nil && form != given.MultipartForm {
+		given.MultipartForm = form
+	}
 	x.returned = true
 	x.handler.end()
 	x.notes.Failed = x.failed()

@@ -132,3 +132,13 @@ func TestAResetRemovesTheUploadOfARequestThatAMiddlewareHasReplaced(t *testing.T
 		assert.Empty(t, files, order)
 	}
 }
+
+// The race detector fails this test if the search for uploads writes to the handler's request.
+func TestAGoroutineCanReadTheRequestOfAHandlerThatHasReturned(t *testing.T) {
+	path := make(chan string)
+	post(t.Context(), route(newLocks(t), "track idempotent lock", func(c *gin.Context) {
+		copied := c.Copy()
+		go func() { path <- copied.Request.Clone(t.Context()).URL.Path }()
+	}))
+	assert.Equal(t, "/orders/42", <-path)
+}
