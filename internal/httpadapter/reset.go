@@ -40,8 +40,8 @@ func innermost(w http.ResponseWriter) http.ResponseWriter {
 	return w
 }
 
-// hasHungUp reports whether the server has seen the client leave, unless somebody has received that notification.
-// The request's context cannot tell, because it also ends for other reasons.
+// hasHungUp reports whether the server has seen the client leave. It returns false if a handler has already received
+// the value from CloseNotify. The request's context is of no use here, because it also ends for other reasons.
 func hasHungUp(server http.ResponseWriter) bool {
 	notifier, ok := server.(interface{ CloseNotify() <-chan bool })
 	return ok && len(notifier.CloseNotify()) > 0

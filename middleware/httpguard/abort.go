@@ -24,7 +24,8 @@ func (w *writer) abort() {
 }
 
 // abortAfterHangUp is abort for a request that was cancelled without a cause, which usually means that its client
-// has left. If the handler has watched for that itself, the server can no longer confirm it.
+// has left. Reset learns that from the channel of CloseNotify. If the handler has taken that channel, it may have
+// emptied it, so the client is assumed to be gone.
 func (w *writer) abortAfterHangUp() {
 	httpadapter.Abort(w.ResponseWriter)
 	if !w.closeNotifyTaken.Load() {

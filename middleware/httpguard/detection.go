@@ -13,10 +13,10 @@ import (
 // needsDetection reports whether a response with this header has no type of its own.
 func needsDetection(h http.Header) bool { return h.Get("Content-Type") == "" }
 
-// beginImplicitly stands for the 200 of a handler that began with Write. The caller must write a part of the body
-// next. ctx is the context of the middleware.
+// beginImplicitly begins the 200 of a handler that did not call WriteHeader. If the type is still to be detected, it
+// leaves the status to the Write with which the caller must follow. ctx is the context of the middleware.
 func beginImplicitly(ctx context.Context, w http.ResponseWriter) {
-	ofAdapter := httpadapter.NotesOf(w) != nil // It repeats the handler's calls to its framework from WriteHeader.
+	ofAdapter := httpadapter.NotesOf(w) != nil // An adapter begins its framework's response in WriteHeader.
 	if ofAdapter || !needsDetection(w.Header()) {
 		w.WriteHeader(http.StatusOK)
 		return

@@ -65,9 +65,11 @@ func applyChanges(h http.Header, changes []headerChange) {
 
 const replayedHeader = "Idempotent-Replayed"
 
-// explicitStatus is stored among the header changes of a 200 that has a body and no type, if that did not begin with
-// Write. Its replay must begin in the same way, or it could get another type. As a change it has no effect in any
-// release, since each sets this header afterwards, so the format stays the same.
+// explicitStatus marks a stored 200 that has a body and no Content-Type, and that began with WriteHeader or Flush. Its
+// replay must call WriteHeader too, or it could get a detected type that the first response lacked.
+//
+// The stored format has no field for this fact, so the mark is a header change that deletes Idempotent-Replayed. That
+// has no effect in any release, because each sets this header after it has applied the changes.
 var explicitStatus = headerChange{Name: []byte(replayedHeader)}
 
 func isExplicitStatus(change headerChange) bool {

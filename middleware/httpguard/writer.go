@@ -49,7 +49,7 @@ type writer struct {
 	finished      atomic.Bool // One has seen the handler finish; see noteFinished.
 	statusOmitted atomic.Bool // One has left out its WriteHeader; see noteStatusOmitted.
 
-	closeNotifyTaken atomic.Bool // The handler has asked for that channel, so it may have received its only value.
+	closeNotifyTaken atomic.Bool // The handler has called CloseNotify; see abortAfterHangUp.
 
 	notes *httpadapter.Notes // They are nil unless the original is the writer of a framework's adapter.
 }
