@@ -69,6 +69,15 @@ func TestTypedInput(t *testing.T) {
 			assert.NotContains(t, out, "hush")
 		}
 	})
+	t.Run("the advice for a flag about TLS follows its value", func(t *testing.T) {
+		for flag, ours := range map[string]string{
+			"--insecure": "skip_verify=true", "--insecure=false": "verify-full", "--ssl-cert-reqs required": "verify-full",
+			"--ssl-verify-server-cert": "verify-full", "--ssl-mode=VERIFY_IDENTITY": "verify-full",
+		} {
+			out, _ := typedLine(t, "ls"+store+" "+flag)
+			assert.Contains(t, out, ours, flag)
+		}
+	})
 	t.Run("an ignored variable is named", func(t *testing.T) {
 		for variable := range strings.FieldsSeq("HOLDFAST_PASSWORD_FILE HOLDFAST_SENTINEL_PASSWORD_FILE HOLDFAST_CACERT HOLDFAST_CERT " +
 			"HOLDFAST_KEY HOLDFAST_PASSWORD HOLDFAST_SCHEMA REDISCLI_AUTH") {

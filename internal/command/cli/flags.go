@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -81,7 +82,10 @@ func parseFlag(f *flag.FlagSet, args []string, seen map[string]string) ([]string
 		return append(splitGroup(arg), rest...), nil
 	case def == nil:
 		name = strings.TrimLeft(flagWord.FindString(arg), "-")
-		return nil, fmt.Errorf("flag provided but not defined: -%s%s", name, advice.Spelling(name))
+		if !hasValue { // It may be a switch. If the next argument is its value, "true" gets the advice that is safe for any.
+			value = "true"
+		}
+		return nil, fmt.Errorf("flag provided but not defined: -%s%s", name, advice.Spelling(name, url.Values{name: {value}}))
 	case hasValue:
 	case IsSwitch(def):
 		value = "true"

@@ -16,6 +16,8 @@ func openKubernetes(c Config, addresses []Address) (_ *Store, err error) {
 	a := addresses[0]
 	namespace, plain := strings.Trim(a.Path, "/"), a.Query.Encode() == "tls=false"
 	switch secrets := a.Password != "" || a.TLS != nil; {
+	case a.Query.Has("tls") && a.Query.Get("tls") != "false":
+		return nil, errors.New("a Kubernetes URL uses TLS and verifies the server by default: leave out the parameter tls")
 	case len(a.Hosts) != 1 || a.User != "" || len(a.Query) > 0 && !plain:
 		return nil, errors.New("a Kubernetes URL has one host, no user, and no parameter but tls=false; a token belongs in --password-file")
 	case a.Hosts[0] == inCluster && (secrets || plain):

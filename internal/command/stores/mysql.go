@@ -9,6 +9,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/url"
 	"os"
@@ -36,14 +37,14 @@ func openMySQL(_ Config, addresses []Address) (*Store, error) {
 	if _, err := mysql.ParseDSN(config.FormatDSN()); err != nil {
 		return nil, errors.New("the MySQL driver refuses this combination of parameters")
 	}
-	store, err := mysqlstore.Open(mysqlDriver(*config, addresses[0].Secret()).register(), config.FormatDSN())
+	store, err := mysqlstore.Open(mysqlDriver(*config, addresses[0]).register(), config.FormatDSN())
 	if err != nil {
 		return nil, err
 	}
-	database := mysqlDatabase(mysqlDriver(*config, addresses[0].Secret()))
+	database := mysqlDatabase(mysqlDriver(*config, addresses[0]))
 	config.MultiStatements = true
 	withDB := func(use func(*sql.DB) error) error {
-		db := sql.OpenDB(mysqlDriver(*config, addresses[0].Secret()))
+		db := sql.OpenDB(mysqlDriver(*config, addresses[0]))
 		defer db.Close()
 		return use(db)
 	}
@@ -58,7 +59,7 @@ func openMySQL(_ Config, addresses []Address) (*Store, error) {
 	}, nil
 }
 
-func mysqlDriver(config mysql.Config, secret *Password) *sqlDriver {
+func mysqlDriver(config mysql.Config, a Address) *sqlDriver {
 	const accessDenied, secureTransportRequired = 1045, 3159
 	connect := func(ctx context.Context, password string) (driver.Conn, error) {
 		attempt := config
@@ -69,13 +70,22 @@ func mysqlDriver(config mysql.Config, secret *Password) *sqlDriver {
 		}
 		conn, err := connector.Connect(ctx)
 		if e, ok := errors.AsType[x509.HostnameError](err); ok && len(e.Certificate.DNSNames)+len(e.Certificate.IPAddresses) == 0 {
-			err = fmt.Errorf("%w: %w", advice.MySQLNameless, err)
+			err = fmt.Errorf("%w: %w", namelessAdvice(a), err)
 		} else if errors.Is(err, &mysql.MySQLError{Number: secureTransportRequired}) {
 			err = fmt.Errorf("%w: %w", advice.MySQLNeedsTLS, err)
 		}
 		return conn, err
 	}
-	return &sqlDriver{secret, connect, func(err error) bool { return errors.Is(err, &mysql.MySQLError{Number: accessDenied}) }}
+	return &sqlDriver{a.Secret(), connect, func(err error) bool { return errors.Is(err, &mysql.MySQLError{Number: accessDenied}) }}
+}
+
+// namelessAdvice is for a certificate that names no host. Only a URL that leaves the verification to the default is
+// advised a weaker one. mysqlConfig has translated ssl-mode to tls by now.
+func namelessAdvice(a Address) advice.Text {
+	if a.Query.Has("tls") {
+		return advice.MySQLNeedsName
+	}
+	return advice.MySQLNameless
 }
 
 // sslModes maps ssl-mode of MySQL's clients to the driver's tls. The driver lacks verify_ca, which mysqlConfig adds.
@@ -83,6 +93,7 @@ var sslModes = map[string]string{"disabled": "false", "preferred": "preferred", 
 
 func mysqlConfig(a Address) (*mysql.Config, error) {
 	socket, mode := a.Query.Get("host"), strings.ToLower(a.Query.Get("ssl-mode"))
+	typed := maps.Clone(a.Query)
 	if a.Query.Has("ssl-mode") {
 		if sslModes[mode] == "" || a.Query.Has("tls") {
 			return nil, errors.New("ssl-mode replaces tls, and is DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY")
@@ -91,7 +102,7 @@ func mysqlConfig(a Address) (*mysql.Config, error) {
 	}
 	a.Query.Del("host")
 	a.Query.Del("ssl-mode")
-	c, err := mysqlParameters(a)
+	c, err := mysqlParameters(a, typed)
 	switch {
 	case err != nil:
 		return nil, err
@@ -105,8 +116,10 @@ func mysqlConfig(a Address) (*mysql.Config, error) {
 		return nil, errors.New("ssl-mode=VERIFY_CA needs --cacert")
 	case a.TLS != nil && (c.TLSConfig == "false" || c.TLSConfig == "preferred"):
 		return nil, errors.New("--cacert and --cert need TLS: leave out the parameters tls and ssl-mode")
-	case socket != "" && c.TLSConfig != "skip-verify" && (a.TLS != nil || c.TLSConfig == "true"):
-		return nil, errors.New("a socket has no host name to verify: use ssl-mode=VERIFY_CA, or no TLS")
+	case socket != "" && c.TLSConfig == "true":
+		return nil, errors.New("a socket has no host name to verify: connect over TCP, to a host that the certificate names")
+	case socket != "" && c.TLSConfig != "skip-verify" && a.TLS != nil:
+		return nil, errors.New("a socket has no host name to verify: use ssl-mode=VERIFY_CA")
 	case a.TLS != nil:
 		if a.TLS.InsecureSkipVerify = c.TLSConfig == "skip-verify"; a.TLS.InsecureSkipVerify && a.TLS.RootCAs != nil {
 			a.TLS = accepting(a.TLS, "")
@@ -126,8 +139,9 @@ func mysqlConfig(a Address) (*mysql.Config, error) {
 	return c, err
 }
 
-// mysqlParameters refuses those that the driver does not know, which it would send as SQL.
-func mysqlParameters(a Address) (*mysql.Config, error) {
+// mysqlParameters refuses those that the driver does not know, which it would send as SQL. typed has the
+// parameters before ssl-mode was translated.
+func mysqlParameters(a Address, typed url.Values) (*mysql.Config, error) {
 	if a.Query.Get("autocommit") == "1" {
 		a.Query.Del("autocommit")
 	}
@@ -140,7 +154,7 @@ func mysqlParameters(a Address) (*mysql.Config, error) {
 				continue
 			}
 		}
-		return nil, fmt.Errorf("%s is unknown to the MySQL driver, or its value is invalid%s", a.parameter(key), advice.Spelling(key))
+		return nil, fmt.Errorf("%s is unknown to the MySQL driver, or its value is invalid%s", a.parameter(key), advice.Spelling(key, typed))
 	}
 	return parse(a.Query)
 }

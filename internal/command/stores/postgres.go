@@ -159,7 +159,7 @@ func postgresConfig(a Address) (*pgx.ConnConfig, error) {
 	for key := range config.RuntimeParams { // The server would quote one that it does not know.
 		if a.followsPassword(key) && !slices.Contains([]string{"application_name", "search_path", "options"}, key) {
 			return nil, fmt.Errorf("%s is unknown to the driver; put the password last", a.parameter(key))
-		} else if ours := advice.Spelling(key); ours != "" {
+		} else if ours := advice.Spelling(key, a.Query); ours != "" {
 			return nil, fmt.Errorf("%s is unknown to the driver%s", a.parameter(key), ours)
 		}
 	}

@@ -126,7 +126,7 @@ func checkRedis(a Address) error {
 			_, err = redis.ParseURL(one)
 		}
 		if err != nil {
-			return fmt.Errorf("%s is unknown for this kind of Redis, or its value is invalid%s", a.parameter(key), advice.Spelling(key))
+			return fmt.Errorf("%s is unknown for this kind of Redis, or its value is invalid%s", a.parameter(key), advice.Spelling(key, a.Query))
 		}
 	}
 	return nil
