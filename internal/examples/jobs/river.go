@@ -2,11 +2,13 @@ package jobs
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/riverqueue/river"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/retry"
 )
 
 // Invoice is a job for one customer.
@@ -23,11 +25,13 @@ type InvoiceWorker struct {
 	Bill      func(context.Context, Invoice) error
 }
 
-// Work puts the job off if another worker has its customer.
+// Work snoozes the job while its customer is busy, the store is unreachable or the Guard is shutting down. A snooze
+// costs no attempt, not even the last one. After an error, river would discard such a job although it has never run.
 func (w *InvoiceWorker) Work(ctx context.Context, job *river.Job[Invoice]) error {
 	ran, err := guard.Try(ctx, w.Customers.Name(job.Args.Customer), func(ctx context.Context) error { return w.Bill(ctx, job.Args) })
-	if !ran && err == nil {
-		return river.JobSnooze(time.Second) // costs no attempt
+	isTemporary := !retry.IsPermanent(err) || errors.Is(err, guard.ErrClosed) // Another process has an open Guard.
+	if !ran && isTemporary {
+		return river.JobSnooze(time.Second)
 	}
 	return err
 }

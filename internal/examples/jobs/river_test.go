@@ -3,6 +3,7 @@ package jobs_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/riverqueue/river"
@@ -34,4 +35,43 @@ func TestAJobIsPutOffWhileItsCustomerIsBusy(t *testing.T) {
 	}))
 	require.NoError(t, work("ann", nothing), "later")
 	assert.Equal(t, []string{"ann", "bob", "ann"}, billed)
+}
+
+// river discards a job after an error of its last attempt, and never after a snooze.
+func TestAJobIsSnoozedOnlyIfItHasNotRunAndMayLater(t *testing.T) {
+	for name, tc := range map[string]struct {
+		customer       string
+		outage, closed bool
+		billing        error
+		wantErr        error // nil stands for a snooze
+	}{
+		"in an outage":                  {customer: "ann", outage: true},
+		"in a shutdown":                 {customer: "ann", closed: true},
+		"without a customer":            {wantErr: guard.ErrInvalid},
+		"when a lock inside it is held": {customer: "ann", billing: guard.ErrHeld, wantErr: guard.ErrHeld},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				store := memstore.New()
+				locks := replica(t, store)
+				defer locks.Close(t.Context())
+				store.SetOutage(tc.outage)
+				defer store.SetOutage(false)
+				if tc.closed {
+					require.NoError(t, locks.Shutdown(t.Context()))
+				}
+				worker := &jobs.InvoiceWorker{
+					Customers: locks.Class("customer"),
+					Bill:      func(context.Context, jobs.Invoice) error { return tc.billing },
+				}
+
+				err := worker.Work(t.Context(), &river.Job[jobs.Invoice]{Args: jobs.Invoice{Customer: tc.customer}})
+				if tc.wantErr != nil {
+					assert.ErrorIs(t, err, tc.wantErr)
+				} else {
+					assert.ErrorAs(t, err, new(*river.JobSnoozeError))
+				}
+			})
+		})
+	}
 }
