@@ -13,9 +13,12 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/trace"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
+	"github.com/holdfast-go/holdfast/otelx"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -32,7 +35,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	locks, err := guard.New(store, guard.Label(os.Getenv("POD_ADDR"))) // Followers read the label.
+	locks, err := guard.New(store, guard.Observe(otelx.New()), guard.Label(os.Getenv("POD_ADDR"))) // Followers read the label.
 	if err != nil {
 		return err
 	}
@@ -83,13 +86,22 @@ func resume(ctx context.Context, name guard.Name) error {
 	}
 	fmt.Println(os.Getpid(), "leads from", position)
 	for {
-		if position, err = reconcile(ctx, position); err != nil {
-			return err
-		}
-		if err := guard.Save(ctx, name, 30*24*time.Hour, position); err != nil {
+		if position, err = pass(ctx, name, position); err != nil {
 			return err
 		}
 	}
+}
+
+// pass does one step and saves its position, in a trace of its own. Without WithNewRoot, the whole term would be one
+// trace, with one sampling decision. The link leads to the span of the term.
+func pass(ctx context.Context, name guard.Name, position int64) (int64, error) {
+	ctx, span := otel.Tracer("reconciler").Start(ctx, "reconcile", trace.WithNewRoot(), trace.WithLinks(trace.LinkFromContext(ctx)))
+	defer span.End()
+	next, err := reconcile(ctx, position)
+	if err != nil {
+		return position, err
+	}
+	return next, guard.Save(ctx, name, 30*24*time.Hour, next)
 }
 
 // reconcile stands for one step of the work, and returns the next position.
