@@ -20,21 +20,23 @@ var (
 	recovery     = middleware.Recoverer
 	tracing      = otelhttp.NewMiddleware("shop")
 	compress     = middleware.Compress(1)
-	authenticate = func(next http.Handler) http.Handler { return next }
+	authenticate = leftOut
 )
 
+func leftOut(next http.Handler) http.Handler { return next }
+
 // orders are those that docs/http-grpc.md quotes.
-var orders = map[string]func(locks *guard.Guard, once, lock wrapper, pay http.HandlerFunc) http.Handler{
-	"net/http": func(locks *guard.Guard, once, lock wrapper, pay http.HandlerFunc) http.Handler {
+var orders = map[string]func(locks *guard.Guard, once, lock, transaction wrapper, pay http.HandlerFunc) http.Handler{
+	"net/http": func(locks *guard.Guard, once, lock, transaction wrapper, pay http.HandlerFunc) http.Handler {
 		mux := http.NewServeMux()
-		mux.Handle("POST /orders/{id}/pay", authenticate(once(lock(pay))))
+		mux.Handle("POST /orders/{id}/pay", authenticate(once(lock(transaction(pay)))))
 		handler := recovery(tracing(compress(httpguard.Track(locks)(mux))))
 		return handler
 	},
-	"chi": func(locks *guard.Guard, once, lock wrapper, pay http.HandlerFunc) http.Handler {
+	"chi": func(locks *guard.Guard, once, lock, transaction wrapper, pay http.HandlerFunc) http.Handler {
 		router := chi.NewRouter()
 		router.Use(recovery, tracing, compress, httpguard.Track(locks), authenticate)
-		router.With(once, lock).Post("/orders/{id}/pay", pay)
+		router.With(once, lock, transaction).Post("/orders/{id}/pay", pay)
 		return router
 	},
 }
@@ -44,7 +46,7 @@ func TestInTheManualsOrderAShutdownLetsAResponseFinishOrShowsThatItWasCut(t *tes
 		return g.postDuringShutdown(t, memstore.New(), drain, func(m middlewares) http.Handler {
 			once := middlewares{guarding{idempotent: g.idempotent}, m.locks}
 			lock := middlewares{guarding{lock: g.lock}, m.locks}
-			handler := orders[router](m.locks, once.wrap, lock.wrap, export)
+			handler := orders[router](m.locks, once.wrap, lock.wrap, leftOut, export)
 			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				r.URL.Path = "/orders/42/pay"
 				handler.ServeHTTP(w, r)
