@@ -13,7 +13,7 @@
 // # Order of middlewares
 //
 // From the outside in: tracing and the logger, Gzip, Track, Recover, ContextTimeout, authentication, Idempotent, New,
-// the handler. Other orders can hide that a shutdown or a deadline has cut a handler short:
+// a database transaction, the handler. Other orders can hide that a shutdown or a deadline has cut a handler short:
 //
 //   - Gzip inside Track delays the status.
 //   - echo.WrapMiddleware inside New or Idempotent makes an implicit 200 look like the handler's choice.

@@ -15,8 +15,8 @@
 // # Order of middlewares
 //
 // From the outside in: tracing and the logger, Track, compression, the recovery, the middleware that answers for
-// c.Errors, authentication, Idempotent, New, the handler. gin-contrib/gzip sends the status when it returns, so
-// a recovery or an error middleware outside it could only answer with 200.
+// c.Errors, authentication, Idempotent, New, a database transaction, the handler. gin-contrib/gzip sends the status
+// when it returns, so a recovery or an error middleware outside it could only answer with 200.
 //
 // Limit a request's time with a middleware that calls [context.WithTimeout]. One that runs the handlers on another
 // goroutine and buffers their response, as gin-contrib/timeout does, can hide that they were cut short. If you

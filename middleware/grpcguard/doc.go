@@ -70,8 +70,8 @@
 // # Order of interceptors
 //
 // From the outside in: recovery, tracing and metrics, [TrackUnary] and [TrackStream],
-// authentication, the lock, the handler. Nobody unknown should be able to hold a lock. An interceptor
-// inside the lock runs with the handler's context.
+// authentication, the lock, a database transaction, the handler. Nobody unknown should be able to hold a lock. An
+// interceptor inside the lock runs with the handler's context.
 //
 // # Waiting
 //

@@ -19,15 +19,16 @@
 // # Order of middlewares
 //
 // From the outside in, the order is recovery, tracing, compression, Track, authentication, [http.TimeoutHandler],
-// Idempotent, New and the handler. The modules for gin and echo have their own orders.
+// Idempotent, New, a database transaction and the handler. The modules for gin and echo have their own orders.
 //
-//	mux.Handle("POST /orders/{id}/pay", authenticate(once(lock(pay))))
+//	mux.Handle("POST /orders/{id}/pay", authenticate(once(lock(transaction(pay)))))
 //	server.Handler = recovery(tracing(compress(httpguard.Track(locks)(mux))))
 //
 // These rules matter most:
 //
 //   - Put the lock on the route, and not around the router, because path values exist only on the route.
 //   - Authenticate first, so that unknown callers cannot hold a lock.
+//   - A transaction that begins outside the lock commits after the release, so updates are lost.
 //   - The lock ends when the wrapped handler returns. A TimeoutHandler inside the lock would release it while the
 //     handler is still at work. Fiber's adaptor.HTTPMiddleware wraps only a placeholder, so the manual has a recipe
 //     for Fiber.

@@ -1,8 +1,9 @@
 // Package fiberlock puts locks on routes of Fiber 2, with the keys, the options, the wait and the statuses of
 // httpguard.New.
 //
-// Make the lock the last middleware of its route. Pass c.UserContext() to your work, because c.Context() has no token
-// and is not cancelled when the lock is lost. Stop the server with locks.ShutdownWith(drain, app.ShutdownWithContext).
+// Make the lock the last middleware of its route, except for one that begins a database transaction, which has to
+// commit before the release. Pass c.UserContext() to your work, because c.Context() has no token and is not cancelled
+// when the lock is lost. Stop the server with locks.ShutdownWith(drain, app.ShutdownWithContext).
 //
 // # Errors
 //
