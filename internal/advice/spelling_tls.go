@@ -9,10 +9,14 @@ import (
 const (
 	modeNames   = "tls ssl usessl requiressl sslmode"
 	skipNames   = "insecure skipverify"
-	verifyNames = "sslcertreqs sslverifyservercert"
+	verifyNames = "sslcertreqs sslverifyservercert sslverifycert verifyservercertificate verifypeer rejectunauthorized sslaccept"
+	// A client that turns one of these off may still verify the CA.
+	hostCheckNames = "sslcheckhostname sslverifyidentity"
 	// pgx has no equivalent for these restrictions of libpq.
 	restrictionNames = "sslcrl sslcrldir requirepeer gssencmode sslminprotocolversion sslmaxprotocolversion"
 )
+
+const offValues = "false no off 0 none certnone"
 
 const (
 	useTLS        = "use rediss:// or etcds://, or in the URL sslmode= for PostgreSQL and ssl-mode= for MySQL"
@@ -49,7 +53,7 @@ func (p parameter) addsNoSecurity() bool {
 }
 
 func (p parameter) isAboutVerification() bool {
-	return isOneOf(p.name, skipNames) || isOneOf(p.name, verifyNames)
+	return isOneOf(p.name, skipNames) || isOneOf(p.name, verifyNames) || isOneOf(p.name, hostCheckNames)
 }
 
 // skipsVerification is true only for values that clearly say so. Python's "optional" does not: its clients verify.
@@ -57,10 +61,13 @@ func (p parameter) skipsVerification() bool {
 	if isOneOf(p.name, skipNames) {
 		return isOneOf(p.value, "true yes on 1")
 	}
-	return isOneOf(p.name, verifyNames) && isOneOf(p.value, "false no off 0 none certnone")
+	return isOneOf(p.name, verifyNames) && isOneOf(p.value, offValues)
 }
 
 func (p parameter) asksForVerification() bool {
+	if isOneOf(p.name, hostCheckNames) {
+		return !isOneOf(p.value, offValues)
+	}
 	if p.isAboutVerification() {
 		return !p.skipsVerification()
 	}

@@ -15,7 +15,9 @@ func TestAURLThatAsksForVerificationIsAdvisedToVerify(t *testing.T) {
 	const parameters = `ssl_cert_reqs=required ssl_cert_reqs=CERT_REQUIRED ssl_cert_reqs=optional ssl_cert_reqs=2 ssl_cert_reqs=
 		skipVerify=False skipVerify=perhaps skip-verify=0 insecure=false insecure=no ssl-verify-server-cert=true
 		SSL_Mode=verify-full SSL_Mode=VERIFY_CA TLS=true
-		insecure=true&ssl_cert_reqs=required SSL_Mode=require&ssl-verify-server-cert=1`
+		insecure=true&ssl_cert_reqs=required SSL_Mode=require&ssl-verify-server-cert=1
+		useSSL=true&verifyServerCertificate=true ssl_verify_cert=true ssl_verify_identity=true sslaccept=strict verifyPeer=FULL
+		rejectUnauthorized=true ssl_cert_reqs=none&ssl_check_hostname=true`
 	for _, store := range []string{"redis://a", "rediss://a", "postgres://u@a/db", "mysql://u@a/db"} {
 		for query := range strings.FieldsSeq(parameters) {
 			u := store + "?" + query
@@ -27,7 +29,8 @@ func TestAURLThatAsksForVerificationIsAdvisedToVerify(t *testing.T) {
 }
 
 func TestOnlyAURLThatTurnsVerificationOffIsAdvisedToSkipIt(t *testing.T) {
-	const parameters = "ssl_cert_reqs=none ssl_cert_reqs=CERT_NONE ssl_cert_reqs=none&ssl=true skipVerify=True insecure=1 ssl-verify-server-cert=OFF"
+	const parameters = `ssl_cert_reqs=none ssl_cert_reqs=CERT_NONE ssl_cert_reqs=none&ssl=true skipVerify=True insecure=1
+		ssl-verify-server-cert=OFF ssl_cert_reqs=none&ssl_check_hostname=false`
 	for _, store := range []string{"rediss://a", "postgres://u@a/db"} {
 		for query := range strings.FieldsSeq(parameters) {
 			u := store + "?" + query
@@ -42,6 +45,7 @@ func TestNoAdviceGivesUpWhatTheURLAsksFor(t *testing.T) {
 		"mysql://u@a/db?ssl-mode=VERIFY_CA&insecure=true":        "ssl-mode=VERIFY_IDENTITY",
 		"mysql://u@a/db?insecure=true&tls=true":                  "ssl-mode=VERIFY_IDENTITY",
 		"rediss://a?insecure=true&skip_verify=false":             "verify the server",
+		"rediss://a?ssl_check_hostname=false":                    "use rediss://",
 		"rediss://a?sslmode=require":                             "use rediss://",
 		"postgres://u@a/db?sslcrl=revoked.pem":                   "cannot enforce",
 		"postgres://u@a/db?sslcrldir=revoked":                    "cannot enforce",
