@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
@@ -39,7 +40,8 @@ func TestEachPassOfTheManualsLeaderIsATraceAndStillHoldsTheLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		recorder := tracetest.NewSpanRecorder()
 		provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder))
-		locks := guard.Must(guard.New(memstore.New(), guard.Observe(otelx.New(otelx.TracerProvider(provider)))))
+		locks, err := guard.New(memstore.New(), guard.Observe(otelx.New(otelx.TracerProvider(provider))))
+		require.NoError(t, err)
 		defer locks.Close(t.Context())
 		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 		defer cancel()

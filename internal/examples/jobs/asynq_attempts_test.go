@@ -52,10 +52,15 @@ func newBillingQueue(t *testing.T) *billingQueue {
 }
 
 func (q *billingQueue) startWorker(options ...guard.Option) (*guard.Guard, *asynq.Server) {
-	locks := guard.Must(guard.New(q.store, append(options, guard.Observe(&q.attempts))...))
+	return q.startWorkerOn(q.store, options...)
+}
+
+func (q *billingQueue) startWorkerOn(store guard.Store, options ...guard.Option) (*guard.Guard, *asynq.Server) {
+	locks, err := guard.New(store, append(options, guard.Observe(&q.attempts))...)
+	require.NoError(q.t, err)
 	config := jobs.Patient()
 	config.Concurrency, config.LogLevel, config.ShutdownTimeout = 4, asynq.FatalLevel, 100*time.Millisecond
-	config.TaskCheckInterval, config.DelayedTaskCheckInterval = 20*time.Millisecond, 20*time.Millisecond
+	config.TaskCheckInterval = 20 * time.Millisecond
 	server := asynq.NewServerFromRedisClient(q.rdb, config)
 	require.NoError(q.t, server.Start(jobs.Billing(locks, func(context.Context, string) error {
 		q.billings.Add(1)
@@ -170,6 +175,21 @@ func TestAnOutageOfTheStoreCostsATaskNoRetry(t *testing.T) {
 	task := q.awaitEnd(id)
 	assert.Equal(t, asynq.TaskStateCompleted, task.State)
 	assert.Zero(t, task.Retried)
+}
+
+func TestAWorkerThatTheStoreRefusesLeavesItsTasksToTheNext(t *testing.T) {
+	q := newBillingQueue(t)
+	_, refused := q.startWorkerOn(storeWithoutPassword(t))
+	id := q.enqueue("ann", asynq.MaxRetry(0))
+	q.awaitCount(&q.attempts.failed, 1)
+	refused.Shutdown()
+
+	q.startWorker()
+	assert.Equal(t, asynq.TaskStateCompleted, q.awaitEnd(id).State)
+}
+
+func TestPatientLooksForAPostponedTaskEverySecond(t *testing.T) {
+	assert.Equal(t, time.Second, jobs.Patient().DelayedTaskCheckInterval)
 }
 
 func TestATaskWithoutRetriesIsArchivedIfItHasFailedOrCanNeverRun(t *testing.T) {

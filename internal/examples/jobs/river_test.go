@@ -12,7 +12,10 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/examples/jobs"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/retry"
 )
 
 // The worker is called as river would, without its database.
@@ -74,4 +77,22 @@ func TestAJobIsSnoozedOnlyIfItHasNotRunAndMayLater(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAWorkerThatTheStoreRefusesSnoozesItsJob(t *testing.T) {
+	worker := &jobs.InvoiceWorker{Customers: replica(t, storeWithoutPassword(t)).Class("customer")}
+	err := worker.Work(t.Context(), &river.Job[jobs.Invoice]{Args: jobs.Invoice{Customer: "ann"}})
+	assert.ErrorAs(t, err, new(*river.JobSnoozeError))
+}
+
+// storeWithoutPassword gives permanent errors, because its server asks for a password.
+func storeWithoutPassword(t *testing.T) guard.Store {
+	server := redistest.Start(t)
+	rdb := server.Client(t)
+	require.NoError(t, server.Client(t).ConfigSet(t.Context(), "requirepass", "secret").Err())
+	store, err := redisstore.New(rdb)
+	require.NoError(t, err)
+	_, err = guard.Try(t.Context(), replica(t, store).Name("probe"), func(context.Context) error { return nil })
+	require.True(t, retry.IsPermanent(err), err)
+	return store
 }

@@ -22,12 +22,13 @@ func TestEachPassIsATraceThatLinksToTheTerm(t *testing.T) {
 	recorder := tracetest.NewSpanRecorder()
 	otel.SetTracerProvider(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder)))
 	synctest.Test(t, func(t *testing.T) {
-		locks := guard.Must(guard.New(memstore.New(), guard.Observe(otelx.New())))
+		locks, err := guard.New(memstore.New(), guard.Observe(otelx.New()))
+		require.NoError(t, err)
 		defer locks.Close(t.Context())
 		ctx, cancel := context.WithTimeout(t.Context(), 950*time.Millisecond)
 		defer cancel()
 		name := locks.Name("reconciler")
-		err := guard.Lead(ctx, name, func(ctx context.Context) error { return lead(ctx, name) })
+		err = guard.Lead(ctx, name, func(ctx context.Context) error { return lead(ctx, name) })
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 	})
 

@@ -65,7 +65,8 @@ func forGin(middleware wrapper) gin.HandlerFunc {
 // Two replicas add 1 to a balance each. The second request arrives when the first is about to commit, and that commit
 // is delayed until the second can go no further.
 func TestATransactionLosesNoUpdateIfItIsInsideTheLockOrFenced(t *testing.T) {
-	fences := guard.Must(sqlfence.New(sqlfence.Postgres, "holdfast_fence"))
+	fences, err := sqlfence.New(sqlfence.Postgres, "holdfast_fence")
+	require.NoError(t, err)
 	db := sqltest.Open(t, "pgx", postgres.Start(t), fences.Schema(), "CREATE TABLE account AS SELECT 0 AS balance")
 
 	for name, router := range transactionRouters {
@@ -90,7 +91,10 @@ func TestATransactionLosesNoUpdateIfItIsInsideTheLockOrFenced(t *testing.T) {
 
 				var requests sync.WaitGroup
 				postToNewReplica := func() {
-					locks := guard.Must(guard.New(store, guard.Observe(b)))
+					locks, err := guard.New(store, guard.Observe(b))
+					if !assert.NoError(t, err) {
+						return
+					}
 					w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/orders/42/pay", nil)
 					router(locks, onRouter, afterLock, b.deposit).ServeHTTP(w, r)
 					assert.Equal(t, http.StatusCreated, w.Code)
