@@ -156,7 +156,8 @@ func postgresConfig(a Address) (*pgx.ConnConfig, error) {
 		return nil, errors.New("the PostgreSQL driver refuses a PG* variable of the environment, or several parameters of the URL")
 	}
 	maps.DeleteFunc(config.RuntimeParams, func(key, value string) bool { return unusedParameter.MatchString(key + "=" + value) })
-	for key := range config.RuntimeParams { // The server would quote one that it does not know.
+	inURLOrder := func(x, y string) int { return slices.Index(a.keys, x) - slices.Index(a.keys, y) }
+	for _, key := range slices.SortedFunc(maps.Keys(config.RuntimeParams), inURLOrder) { // The server would quote one that it does not know.
 		if a.followsPassword(key) && !slices.Contains([]string{"application_name", "search_path", "options"}, key) {
 			return nil, fmt.Errorf("%s is unknown to the driver; put the password last", a.parameter(key))
 		} else if ours := advice.Spelling(key, a.Query); ours != "" {
