@@ -36,8 +36,10 @@ func Spelling(name string, given url.Values) string {
 	return ""
 }
 
+// fold removes the differences between the spellings of one word, such as ssl-mode and SSL_Mode.
 func fold(word string) string {
 	return strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(word))
 }
 
+// isOneOf reports whether word is in a list that is separated by spaces.
 func isOneOf(word, list string) bool { return slices.Contains(strings.Fields(list), word) }

@@ -82,7 +82,7 @@ func parseFlag(f *flag.FlagSet, args []string, seen map[string]string) ([]string
 		return append(splitGroup(arg), rest...), nil
 	case def == nil:
 		name = strings.TrimLeft(flagWord.FindString(arg), "-")
-		if !hasValue { // It may be a switch. If the next argument is its value, "true" gets the advice that is safe for any.
+		if !hasValue { // The next argument may not belong to an unknown flag, so the flag counts as a switch.
 			value = "true"
 		}
 		return nil, fmt.Errorf("flag provided but not defined: -%s%s", name, advice.Spelling(name, url.Values{name: {value}}))

@@ -18,10 +18,10 @@ var errPostponed = errors.New("the task is postponed")
 const postponeBy = time.Second
 
 // Billing handles tasks whose payload is a customer, one per customer at a time. Use it with [Patient]. A task goes
-// back to its queue while its customer is busy, the store refuses calls or locks is shutting down.
+// back to its queue while its customer is busy, the store refuses calls or the Guard is shutting down.
 //
 // asynq archives a task after any error of its last attempt, which with MaxRetry(0) is the first. Such a task waits
-// for its lock instead, and occupies a worker meanwhile. asynq takes it for running, and so still archives it if that
+// for its lock instead, and occupies a worker meanwhile. asynq counts it as running, and so still archives it if that
 // worker crashes or the task's time is up. Give tasks a retry if you can. Otherwise choose a Timeout, 30 minutes by
 // default, that covers all the tasks that a customer can have at once.
 func Billing(locks *guard.Guard, bill func(ctx context.Context, customer string) error) asynq.HandlerFunc {
@@ -33,8 +33,8 @@ func Billing(locks *guard.Guard, bill func(ctx context.Context, customer string)
 		if !isLastAttempt(ctx) {
 			return runOrPostpone(ctx, name.Wait(0), work) // The worker is free for other customers.
 		}
-		// The wait can end early, by an option of locks or by its shutdown. When asynq shuts down too, it puts the
-		// task back into its queue and ends ctx.
+		// The wait can end early, because the Guard has a Wait or is shutting down. When asynq shuts down too,
+		// it puts the task back into its queue and ends ctx.
 		for {
 			err := runOrPostpone(ctx, name, work)
 			if !errors.Is(err, errPostponed) {
