@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/etcdstore/internal/leader"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
@@ -39,17 +40,15 @@ func (s *Store) ask(ctx context.Context, when []clientv3.Cmp, look clientv3.Op, 
 		return answer{}, s.explain(ctx, right, ctx.Err())
 	}
 	always := []clientv3.Op{look, clientv3.OpGet(epochKey)}
-	send := func(ctx context.Context) (_ *clientv3.TxnResponse, err error) {
-		defer storekit.Recover(panicked, &err)
-		return s.client.Txn(ctx).If(when...).Then(append(changes, always...)...).Else(always...).Commit()
-	}
+	txn := clientv3.OpTxn(when, append(changes, always...), always)
+	send := func(ctx context.Context) (*clientv3.TxnResponse, error) { return transact(ctx, s.client, txn) }
 	var res *clientv3.TxnResponse
 	var err error
 	switch {
 	case len(changes) == 0:
 		res, err = repeat(ctx, s, send)
 	case batchable(look, changes):
-		res, err = s.puts.commit(ctx, s.client, string(look.KeyBytes()), clientv3.OpTxn(when, append(changes, always...), always))
+		res, err = s.puts.commit(ctx, s.client, string(look.KeyBytes()), txn)
 	default:
 		res, err = send(ctx)
 	}
@@ -73,14 +72,22 @@ func (s *Store) ask(ctx context.Context, when []clientv3.Cmp, look clientv3.Op, 
 
 // begin makes the token of this revision the time in µs, unless tokens have a start. So storage that has
 // seen the tokens of another store, or of a cluster that lost its data, accepts the new ones.
-func (s *Store) begin(ctx context.Context, revision int64) (_ []*mvccpb.KeyValue, err error) {
-	defer storekit.Recover(panicked, &err)
+func (s *Store) begin(ctx context.Context, revision int64) ([]*mvccpb.KeyValue, error) {
 	epoch := strconv.FormatInt(time.Now().UnixMicro()-revision*guard.TokensPerGrant, 10)
 	get := clientv3.OpGet(epochKey)
-	res, err := s.client.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(epochKey), "=", 0)).
-		Then(clientv3.OpPut(epochKey, epoch), get).Else(get).Commit()
+	missing := []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(epochKey), "=", 0)}
+	res, err := transact(ctx, s.client, clientv3.OpTxn(missing, []clientv3.Op{clientv3.OpPut(epochKey, epoch), get}, []clientv3.Op{get}))
 	if err != nil {
 		return nil, err
 	}
 	return res.Responses[len(res.Responses)-1].GetResponseRange().GetKvs(), nil
+}
+
+// transact sends a transaction, past the members that have no leader. It is carried out at most once.
+func transact(ctx context.Context, kv clientv3.KV, txn clientv3.Op) (_ *clientv3.TxnResponse, err error) {
+	defer storekit.Recover(panicked, &err)
+	when, then, otherwise := txn.Txn()
+	return leader.Seek(ctx, func(ctx context.Context) (*clientv3.TxnResponse, error) {
+		return kv.Txn(ctx).If(when...).Then(then...).Else(otherwise...).Commit()
+	})
 }

@@ -58,7 +58,7 @@ func (w *batcher) commit(ctx context.Context, kv clientv3.KV, name string, txn c
 	b, i := w.join(ctx, kv, name, txn)
 	if b == nil {
 		defer w.landed()
-		return commitAlone(ctx, kv, txn)
+		return transact(ctx, kv, txn)
 	}
 	select {
 	case <-b.done:
@@ -71,15 +71,9 @@ func (w *batcher) commit(ctx context.Context, kv clientv3.KV, name string, txn c
 		res.Header = b.res.Header
 		return (*clientv3.TxnResponse)(res), nil
 	case rejected(b.err): // It may be another's fault.
-		return commitAlone(ctx, kv, txn)
+		return transact(ctx, kv, txn)
 	}
 	return nil, b.err
-}
-
-func commitAlone(ctx context.Context, kv clientv3.KV, txn clientv3.Op) (_ *clientv3.TxnResponse, err error) {
-	defer storekit.Recover(panicked, &err)
-	when, then, otherwise := txn.Txn()
-	return kv.Txn(ctx).If(when...).Then(then...).Else(otherwise...).Commit()
 }
 
 // join returns the batch of txn and its index there, or nil if the caller is to send it.
@@ -127,7 +121,6 @@ func (w *batcher) send(ctx context.Context, kv clientv3.KV, b *batch) {
 	}
 	defer w.landed()
 	defer close(b.done)
-	defer storekit.Recover(panicked, &b.err)
 	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	// Older servers do not authorize nested transactions. They do check the branch that never runs.
@@ -135,5 +128,5 @@ func (w *batcher) send(ctx context.Context, kv clientv3.KV, b *batch) {
 	for i, name := range b.names {
 		rights[i] = clientv3.OpDelete(name, clientv3.WithPrevKV())
 	}
-	b.res, b.err = kv.Txn(ctx).Then(b.txns...).Else(rights...).Commit()
+	b.res, b.err = transact(ctx, kv, clientv3.OpTxn(nil, b.txns, rights))
 }

@@ -69,7 +69,7 @@ func (s *Store) possibleJobs(ctx context.Context, keys []*mvccpb.KeyValue, end s
 		reads[i] = clientv3.OpTxn([]clientv3.Cmp{noJob(kv.Key)}, nil, []clientv3.Op{clientv3.OpGet(string(kv.Key))})
 	}
 	res, err := repeat(ctx, s, func(ctx context.Context) (*clientv3.TxnResponse, error) {
-		return s.client.Txn(ctx).Then(reads...).Commit()
+		return transact(ctx, s.client, clientv3.OpTxn(nil, reads, nil))
 	})
 	if err != nil {
 		return nil, s.explain(ctx, &s.values.read, err)

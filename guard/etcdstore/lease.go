@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/holdfast-go/holdfast/guard/etcdstore/internal/leader"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
@@ -53,7 +54,9 @@ func (s *Store) lease(ctx context.Context, seconds int64) (*lease, error) {
 
 func (s *Store) grantLease(ctx context.Context, seconds int64) (_ *clientv3.LeaseGrantResponse, err error) {
 	defer storekit.Recover(panicked, &err)
-	return s.client.Grant(ctx, seconds)
+	return leader.Prefer(ctx, func(ctx context.Context) (*clientv3.LeaseGrantResponse, error) {
+		return s.client.Grant(ctx, seconds)
+	})
 }
 
 // inSeconds rounds up: etcd counts whole seconds.
@@ -78,8 +81,10 @@ func (s *Store) confirms(now view, l *lease) bool {
 func (s *Store) renew(ctx context.Context, l *lease) error {
 	var sent time.Time
 	res, err := repeat(ctx, s, func(ctx context.Context) (*etcdserverpb.LeaseKeepAliveResponse, error) {
-		sent = time.Now()
-		return s.keepAlive(ctx, l.id)
+		return leader.Seek(ctx, func(ctx context.Context) (*etcdserverpb.LeaseKeepAliveResponse, error) {
+			sent = time.Now()
+			return s.keepAlive(ctx, l.id)
+		})
 	})
 	if err != nil {
 		return s.explain(ctx, &s.locks.write, err)
@@ -100,7 +105,9 @@ func (s *Store) spare(l *lease) {
 // revoke ends l and deletes its key.
 func (s *Store) revoke(ctx context.Context, l *lease) error {
 	err := storekit.Call(panicked, func() error {
-		_, err := s.client.Revoke(ctx, l.id)
+		_, err := leader.Prefer(ctx, func(ctx context.Context) (*clientv3.LeaseRevokeResponse, error) {
+			return s.client.Revoke(ctx, l.id)
+		})
 		return err
 	})
 	if errors.Is(err, rpctypes.ErrLeaseNotFound) {

@@ -21,6 +21,18 @@ import (
 func withUsers(t *testing.T, flags ...string) (*etcdtest.Node, func(user string) *clientv3.Client) {
 	t.Helper()
 	node := etcdtest.Start(t, 1, flags...)[0]
+	addUsers(t, node)
+	return node, func(user string) *clientv3.Client {
+		c, err := clientv3.New(clientv3.Config{Endpoints: []string{node.URL}, Username: user, Password: "secret"})
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = c.Close() })
+		return c
+	}
+}
+
+// addUsers adds the users of [withUsers] to the cluster of node, which then requires a login.
+func addUsers(t *testing.T, node *etcdtest.Node) {
+	t.Helper()
 	admin := etcdtest.Client(t, node)
 	for _, user := range []string{"root", "app", "other"} {
 		_, err := admin.UserAdd(t.Context(), user, "secret")
@@ -35,12 +47,6 @@ func withUsers(t *testing.T, flags ...string) (*etcdtest.Node, func(user string)
 	require.NoError(t, err)
 	_, err = admin.AuthEnable(t.Context())
 	require.NoError(t, err)
-	return node, func(user string) *clientv3.Client {
-		c, err := clientv3.New(clientv3.Config{Endpoints: []string{node.URL}, Username: user, Password: "secret"})
-		require.NoError(t, err)
-		t.Cleanup(func() { _ = c.Close() })
-		return c
-	}
 }
 
 // A release that was refused is tried again: somebody may give the right back.

@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/holdfast-go/holdfast/guard/etcdstore/internal/leader"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
@@ -85,6 +86,9 @@ func (s *Store) stream(ctx context.Context) (one *stream, used bool, err error) 
 	defer func() { <-s.streams.opening }()
 	life, end := context.WithCancel(untraced.Background)
 	defer context.AfterFunc(ctx, end)()
+	if leader.Required(ctx) { // Its member also ends the stream after three election timeouts without a leader.
+		life = clientv3.WithRequireLeader(life)
+	}
 	opened, err := etcdserverpb.NewLeaseClient(s.client.ActiveConnection()).LeaseKeepAlive(life)
 	if err != nil {
 		end()

@@ -28,6 +28,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/etcdstore"
+	"github.com/holdfast-go/holdfast/guard/etcdstore/internal/leader"
 	"github.com/holdfast-go/holdfast/internal/command/app"
 	"github.com/holdfast-go/holdfast/internal/command/stores"
 )
@@ -81,6 +82,7 @@ func open(c stores.Config, addresses []stores.Address) (*stores.Store, error) {
 }
 
 // login follows the password's file, and makes a login report why there is no connection, and not only that its time is up.
+// It also passes over members that have no leader.
 func login(secret *stores.Password) grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		credentials, ok := request.(*etcdserverpb.AuthenticateRequest)
@@ -89,7 +91,10 @@ func login(secret *stores.Password) grpc.UnaryClientInterceptor {
 		}
 		return secret.Login(func(password string) error {
 			attempt := &etcdserverpb.AuthenticateRequest{Name: credentials.Name, Password: password}
-			return invoke(ctx, method, attempt, reply, conn, append(opts, grpc.WaitForReady(false))...)
+			_, err := leader.Seek(ctx, func(ctx context.Context) (any, error) {
+				return reply, invoke(ctx, method, attempt, reply, conn, append(opts, grpc.WaitForReady(false))...)
+			})
+			return err
 		}, func(err error) bool { return errors.Is(rpctypes.Error(err), rpctypes.ErrAuthFailed) })
 	}
 }

@@ -32,19 +32,26 @@ type Node struct {
 // own folder. The flags are passed to each node, and override the defaults.
 func Start(t testing.TB, n int, flags ...string) []*Node {
 	t.Helper()
-	peers, cluster := make([]string, n), make([]string, n)
+	return start(t, n, func(_ int, peer string) string { return peer }, flags)
+}
+
+// start calls advertise with the URL at which each node listens for the others, and tells them the result.
+func start(t testing.TB, n int, advertise func(index int, peer string) string, flags []string) []*Node {
+	t.Helper()
+	peers, advertised, cluster := make([]string, n), make([]string, n), make([]string, n)
 	for i := range n {
 		port, err := proc.TakePort(false)
 		proc.Check(t, err)
 		t.Cleanup(func() { proc.GivePort(port) })
 		peers[i] = etcd.URL(port)
-		cluster[i] = fmt.Sprintf("node%d=%s", i, peers[i])
+		advertised[i] = advertise(i, peers[i])
+		cluster[i] = fmt.Sprintf("node%d=%s", i, advertised[i])
 	}
 	specs := make([]proc.Spec, n)
 	for i, peer := range peers {
 		specs[i] = etcd.Spec(append([]string{
 			"--name", fmt.Sprint("node", i), "--initial-cluster", strings.Join(cluster, ","),
-			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", advertised[i],
 			"--listen-client-urls", "unix://" + socket(i), "--advertise-client-urls", "unix://" + socket(i),
 		}, flags...)...)
 		specs[i].Stale = []string{socket(i)} // A node cannot listen on a socket that exists.

@@ -64,9 +64,10 @@ var table = []row{
 	{"guard/redisstore", "internal/advice guard/internal/probe guard/internal/mirror guard/internal/ticket guard/internal/waiters guard fence guard/redisstore/internal/lane internal/luatext internal/runs guard/internal/storekit internal/untraced" + goRedis, ""},
 	{"guard/redisstore/internal/lane", "guard/internal/storekit internal/untraced" + goRedis, ""},
 	{"guard/pgstore", "internal/advice guard guard/internal/probe fence internal/runs guard/internal/storekit guard/internal/safesql internal/untraced", "database/sql is the interface to every driver"},
-	{"guard/etcdstore", "guard fence guard/internal/probe guard/internal/storekit internal/runs internal/untraced" + etcd, "a release freezes the internal names that it uses"},
-	{"guard/etcdstore/cmd/holdfast", "guard guard/etcdstore internal/command/app internal/command/stores go.uber.org/zap" + etcd, "see etcdstore"},
-	{"guard/etcdstore/internal/etcdtest", "internal/testenv/..." + etcd, "test code"},
+	{"guard/etcdstore", "guard fence guard/etcdstore/internal/leader guard/internal/probe guard/internal/storekit internal/runs internal/untraced" + etcd, "a release freezes the internal names that it uses"},
+	{"guard/etcdstore/cmd/holdfast", "guard guard/etcdstore guard/etcdstore/internal/leader internal/command/app internal/command/stores go.uber.org/zap" + etcd, "see etcdstore"},
+	{"guard/etcdstore/internal/etcdtest", "internal/testenv/..." + etcd + testify, "test code"},
+	{"guard/etcdstore/internal/leader", etcd, "the store and the command's login share it"},
 	{"guard/guardtest", "guard guard/casstore guard/internal/cas guard/internal/record guard/internal/storekit guard/job fence retry" + testify, "the one public package for test code"},
 
 	{"otelx", "guard fence internal/untraced" + telemetry, "the API only: choosing an SDK is the application's part"},

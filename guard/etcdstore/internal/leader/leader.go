@@ -1,0 +1,69 @@
+// Package leader gets requests past the members of an etcd cluster that have no leader.
+//
+// A member that is cut off from the others still answers the client's keep-alive. So it gets its share of the
+// requests, and holds each for 7 s in the hope of a leader. If a request requires a leader, such a member refuses
+// it before it does anything, so even a write may be sent again. The client takes turns among the members.
+//
+// If the refusals go on, no member has a leader. The request is then sent without the requirement, and its member
+// carries it out as soon as the election is over. Polling would answer later, and load a cluster that is in trouble.
+//
+// Source: newUnaryInterceptor, https://github.com/etcd-io/etcd/blob/main/server/etcdserver/api/v3rpc/interceptor.go
+package leader
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/metadata"
+)
+
+const (
+	// Concurrent requests take turns too, so each attempt may meet the same member. With one member
+	// of three cut off, that happens twelve times in a row to one request in 500,000.
+	maxRefusals = 12
+
+	// The pauses add up to about 140 ms, in which a new client can connect to the other members.
+	firstPause, longestPause = time.Millisecond, 16 * time.Millisecond
+)
+
+// Seek calls send until a member with a leader takes the request, and at most 13 times.
+// It repeats the request after no other error than [rpctypes.ErrNoLeader].
+func Seek[T any](ctx context.Context, send func(context.Context) (T, error)) (T, error) {
+	required, pause := clientv3.WithRequireLeader(ctx), firstPause
+	for range maxRefusals {
+		answer, err := send(required)
+		if !refused(err) {
+			return answer, err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return answer, err
+		}
+		pause = min(2*pause, longestPause)
+	}
+	return send(ctx)
+}
+
+// Prefer is [Seek] for the requests about leases, which the client itself repeats after a refusal, by default 100 times.
+func Prefer[T any](ctx context.Context, send func(context.Context) (T, error)) (T, error) {
+	answer, err := send(clientv3.WithRequireLeader(ctx))
+	if refused(err) {
+		return send(ctx)
+	}
+	return answer, err
+}
+
+// Required reports whether the requests of ctx require a leader.
+func Required(ctx context.Context) bool {
+	md, _ := metadata.FromOutgoingContext(ctx)
+	return len(md.Get(rpctypes.MetadataRequireLeaderKey)) > 0
+}
+
+// refused accepts the error of gRPC too, which an interceptor sees.
+func refused(err error) bool {
+	return errors.Is(err, rpctypes.ErrNoLeader) || errors.Is(err, rpctypes.ErrGRPCNoLeader)
+}
