@@ -69,6 +69,8 @@ func (p *pool) classify(verb string, err error) error {
 		return p.refusal(err)
 	case matches(blocked, err):
 		return fmt.Errorf("a backup or a transaction has locked the table holdfast or a row of it: %w", err)
+	case matches(full, err):
+		return err // A connection that the store closed might go to another client.
 	case errors.As(err, new(unsentError)), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return err // The idle connections may be new. After a silent statement, sendOn has dropped the old ones.
 	}

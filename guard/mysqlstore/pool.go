@@ -31,6 +31,7 @@ type pool struct {
 	end      context.CancelFunc
 	running  chan struct{} // It has one element for each statement in its first second.
 	narrowed atomic.Bool
+	redial   redial
 
 	tlsAddress string // It is set if the DSN may have a client certificate.
 	connector  bool   // The user's connector makes the connections.
@@ -53,6 +54,8 @@ func (p *pool) close() error {
 	p.end()
 	return p.db.Close()
 }
+
+func (p *pool) hasIdle() bool { return p.db.Stats().Idle > 0 }
 
 // dropIdle follows a failure or a long silence, since the other connections lead to the same server.
 func (p *pool) dropIdle() {
@@ -80,6 +83,10 @@ func (p *pool) narrow() bool {
 // run returns when ctx ends, but a statement that has been sent goes on and keeps its connection. To
 // cancel it would free a slot in the pool while the server still has the session.
 func (p *pool) run(ctx context.Context, verb string, statement func(context.Context, *sql.Conn) error) error {
+	// The pause comes first, since statements that spent it in running would build up a backlog.
+	if err := p.redial.await(ctx, p.hasIdle); err != nil {
+		return p.classify(verb, err)
+	}
 	select {
 	case p.running <- struct{}{}:
 	case <-ctx.Done():
@@ -89,12 +96,9 @@ func (p *pool) run(ctx context.Context, verb string, statement func(context.Cont
 		leave := sync.OnceFunc(func() { <-p.running })
 		defer leave()
 		defer time.AfterFunc(time.Second, leave).Stop()
-		err := p.send(ctx, statement)
-		for tries := 1; matches(full, err); tries++ { // The statement has not run.
-			if !p.narrow() || tries == connections {
-				return err
-			}
-			err = p.send(ctx, statement)
+		err := p.sendOrShare(ctx, statement)
+		if dial, failed := errors.AsType[*safesql.DialError](err); failed {
+			p.redial.fail(dial.Began, err)
 		}
 		return p.classify(verb, err)
 	})
@@ -104,6 +108,20 @@ func (p *pool) run(ctx context.Context, verb string, statement func(context.Cont
 	return err
 }
 
+// sendOrShare is send, but at the server's limit of connections the statement waits for an open one.
+func (p *pool) sendOrShare(ctx context.Context, statement func(context.Context, *sql.Conn) error) error {
+	for tries := 1; ; tries++ {
+		err := p.send(ctx, statement)
+		if !matches(full, err) { // After that error the statement has not run.
+			return err
+		}
+		hasOpen := p.narrow()
+		if !hasOpen || tries == connections {
+			return err
+		}
+	}
+}
+
 // send makes three attempts on bad connections, as [sql.DB] does and [sql.Conn] does not.
 func (p *pool) send(ctx context.Context, statement func(context.Context, *sql.Conn) error) error {
 	for tries := 1; ; tries++ {
@@ -111,6 +129,7 @@ func (p *pool) send(ctx context.Context, statement func(context.Context, *sql.Co
 		if err != nil {
 			return unsentError{err}
 		}
+		p.redial.succeed()
 		err = p.sendOn(conn, statement)
 		if !errors.Is(err, driver.ErrBadConn) || tries == 3 {
 			return err

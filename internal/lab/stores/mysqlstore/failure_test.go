@@ -152,3 +152,25 @@ func (d database) proxy(t *testing.T) (p *link.Link, dsn string) {
 	p = link.Start(t, d.server.Addr())
 	return p, strings.Replace(d.dsn, d.server.Addr(), p.Addr(), 1)
 }
+
+// database/sql would dial three times for each attempt if the driver reported a bad connection.
+func TestAProxyThatHangsUpGetsTenDialsASecond(t *testing.T) {
+	t.Parallel()
+	proxy := link.Start(t, link.NoServer)
+	g, err := guard.New(open(t, "app@tcp("+proxy.Addr()+")/shop"))
+	require.NoError(t, err)
+	began := time.Now()
+	var all sync.WaitGroup
+	for i := range 20 {
+		all.Go(func() {
+			assert.ErrorIs(t, guard.Do(t.Context(), g.Name(fmt.Sprint(i)).Wait(2*time.Second), nothing), guard.ErrUnavailable)
+		})
+		time.Sleep(100 * time.Millisecond)
+	}
+	all.Wait()
+	dials, _ := proxy.Connections()
+	took := time.Since(began)
+	t.Logf("%d dials in %v", dials, took)
+	const beforeTheFirstFailure = 16 // On a busy machine, several statements may dial at once.
+	assert.LessOrEqual(t, float64(dials), beforeTheFirstFailure+10*took.Seconds())
+}
