@@ -34,10 +34,17 @@ func discard(row cas.Row) int64 {
 	return row.IdleFrom().Truncate(time.Hour).Add(2 * time.Hour).UnixMicro()
 }
 
-// Write creates a row. Package cas changes one with WriteOrPost.
+// Write creates a row with row.Inbox, unless the name has one or the statement is late. Package cas changes one with WriteOrPost.
+//
+// ON DUPLICATE KEY UPDATE could post a note after a conflict, but with the driver's clientFoundRows it can report one as a success.
 func (t table) Write(ctx context.Context, row cas.Row, data []byte) (string, error) {
 	version := t.newVersion()
-	done, err := t.exec(ctx, fmt.Sprintf(`INSERT holdfast SET version = X'%x', record = X'%x', discard = %d, name = X'%x'`, version, data, discard(row), row.Name))
+	columns, values := `name, version, record, discard`, fmt.Sprintf(`X'%x', X'%x', X'%x', %d`, row.Name, version, data, discard(row))
+	if row.Inbox != nil {
+		columns, values = columns+`, inbox`, fmt.Sprintf(`%s, X'%x'`, values, row.Inbox)
+	}
+	done, err := t.exec(ctx, fmt.Sprintf(`INSERT holdfast (%s) SELECT %s FROM DUAL WHERE @@autocommit AND %s <= %d`,
+		columns, values, now, row.Now.Add(cas.CreateWithin).UnixMicro()))
 	if !done.changed {
 		return "", err
 	}
@@ -49,6 +56,10 @@ func (t table) Write(ctx context.Context, row cas.Row, data []byte) (string, err
 //
 // Source: https://dev.mysql.com/doc/refman/8.4/en/information-functions.html#function_last-insert-id
 func (t table) WriteOrPost(ctx context.Context, row cas.Row, data []byte, p cas.Post) (string, error) {
+	if row.Version == "" {
+		row.Inbox = p.Receipts
+		return t.Write(ctx, row, data)
+	}
 	version, began := t.newVersion(), time.Now()
 	wins := fmt.Sprintf(`version = X'%x'%s`, row.Version, t.unreserved(row))
 	var set strings.Builder

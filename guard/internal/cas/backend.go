@@ -56,10 +56,16 @@ func Unattended(ctx context.Context) bool { return ctx.Value(workerKey{}) != nil
 //
 // Source: helping, as in Herlihy's universal construction, https://doi.org/10.1145/114005.102808
 type Poster interface {
-	// WriteOrPost is Write for a row that exists. With the record it replaces row.Inbox by p.Receipts, and
-	// keeps later notes. After a conflict it appends p.Note instead, if there is room.
+	// WriteOrPost is Write for a record that may grant the name. With the record it replaces row.Inbox by p.Receipts,
+	// and keeps later notes. After a conflict it appends p.Note instead, if there is room.
+	//
+	// A creation posts nothing, and is a conflict if it arrives later than [CreateWithin] after row.Now.
 	WriteOrPost(ctx context.Context, row Row, data []byte, p Post) (version string, err error)
 }
+
+// CreateWithin limits the delay of a creation that carries a grant. A sweep leaves a row for an hour, in every
+// release. So a name that has no row at the read, and none within this time, has had no grant in between.
+const CreateWithin = time.Minute
 
 // Post is what a write does to an inbox.
 type Post struct {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // delayed returns a store whose first write arrives when deliver is called.
@@ -40,6 +41,44 @@ func TestALateCreationGrantsNothing(t *testing.T) {
 		require.NoError(t, link{server: s}.Sweep(t.Context()))
 		deliver()
 		assert.Greater(t, acquire(t, slow, r).Token, between.Token)
+	})
+}
+
+// experienced returns a store that has changed a row, so its creations carry their grants. The next one arrives after delay.
+func experienced(t *testing.T, s *server, delay time.Duration) *cas.Store {
+	t.Helper()
+	var next atomic.Int64
+	store := open(t, posting{link{server: s, beforeWrite: func() { time.Sleep(time.Duration(next.Swap(0))) }}})
+	acquire(t, store, request("first"))
+	next.Store(int64(delay))
+	return store
+}
+
+func TestALateCreationThatCarriesAGrantGivesNoOldToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, r := newServer(), request("x")
+		slow := experienced(t, s, 3*time.Hour)
+		r.TTL = 24 * time.Hour
+		_, err := slow.Acquire(t.Context(), r)
+		require.ErrorIs(t, err, guard.ErrUnavailable)
+		between := acquire(t, s.client(t, 0), request("x"))
+		time.Sleep(2 * time.Hour)
+		require.NoError(t, link{server: s}.Sweep(t.Context()))
+		time.Sleep(2 * time.Hour)
+		assert.Greater(t, acquire(t, slow, r).Token, between.Token)
+	})
+}
+
+func TestAnAbandonmentDefeatsALateCreationThatCarriesAGrant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, r := newServer(), request("x")
+		slow := experienced(t, s, 20*time.Second)
+		_, err := slow.Acquire(t.Context(), r)
+		require.ErrorIs(t, err, guard.ErrUnavailable)
+		require.False(t, storekit.IsNeverSent(err))
+		require.NoError(t, slow.Release(t.Context(), guard.Lease{Request: r}))
+		time.Sleep(20 * time.Second)
+		acquire(t, s.client(t, 0), request("x"))
 	})
 }
 

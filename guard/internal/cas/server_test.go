@@ -155,6 +155,7 @@ func (l posting) Read(ctx context.Context, name string) (cas.Row, error) {
 func (l posting) WriteOrPost(_ context.Context, row cas.Row, data []byte, p cas.Post) (version string, _ error) {
 	l.change(row.Name, func() {
 		switch r, ok := l.rows[row.Name]; {
+		case row.Version == "" && (ok || time.Since(row.Now) > cas.CreateWithin):
 		case r.version == row.Version:
 			version = rand.Text()
 			l.rows[row.Name] = storedRow{data: data, version: version, idle: row.IdleFrom(), inbox: slices.Concat(p.Receipts, r.inbox[len(row.Inbox):])}

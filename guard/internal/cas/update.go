@@ -75,7 +75,8 @@ func (u *update) attempt() (err error) {
 		return nil //nolint:nilerr // The next attempt reads the row.
 	case mustWrite || !bytes.Equal(before, data):
 		u.offerRefusals()
-		written, err := u.write(row, data, post)
+		empty := s.createsEmpty(row)
+		written, err := u.write(row, data, post, empty)
 		postedClaim := !written && post.Note != nil && slices.ContainsFunc(u.ops, (*operation).isClaim)
 		if postedClaim || err != nil {
 			s.noteUnsettled(u.name, seq)
@@ -83,8 +84,10 @@ func (u *update) attempt() (err error) {
 		if err != nil {
 			return err
 		}
-		if s.attempt.Store(int64(min(time.Since(began), maxAttempt))); row.Version == "" {
-			return nil // The row exists now, and the next attempt applies the calls.
+		s.attempt.Store(int64(min(time.Since(began), maxAttempt)))
+		creationLost := row.Version == "" && !written
+		if empty || creationLost {
+			return nil // The next attempt reads the new row, and applies the calls.
 		}
 		if !written {
 			u.lose(receipt, time.Since(began)-2*readTook)
@@ -149,23 +152,36 @@ func (u *update) apply(row Row, in inbox, seq int64, readTook time.Duration) (p 
 	return p
 }
 
-func (u *update) write(row Row, data []byte, p Post) (written bool, err error) {
+// createsEmpty reports whether row is missing and has to be created without the calls. A sweep brings "no row" back,
+// so a late creation could grant an old token, and only a Poster refuses one. Even there the store must have been able
+// to change a row. Otherwise a user without that right would get a lock that it can neither renew nor release.
+func (s *Store) createsEmpty(row Row) bool {
+	return row.Version == "" && (s.poster == nil || !s.canUpdate.Load())
+}
+
+// write stores data, or an empty record in its place.
+func (u *update) write(row Row, data []byte, p Post, empty bool) (written bool, err error) {
 	s, creates := u.store, row.Version == ""
-	if creates { // A sweep brings "no row" back, so a late creation must not grant its old token.
+	if empty {
 		row.Record = &record.Record{Name: u.name, Updated: row.Now}
 		data, _ = Encode(row.Record)
 	}
 	err = s.request(s.working, func(ctx context.Context) error {
-		if s.poster == nil || creates {
+		if s.poster == nil || empty {
 			row.Version, err = s.backend.Write(ctx, row, data)
 		} else {
 			row.Version, err = s.poster.WriteOrPost(ctx, row, data, p)
 		}
 		return err
 	})
-	if written = err == nil && row.Version != ""; creates {
+	written = err == nil && row.Version != ""
+	if creates {
 		u.sweep = s.sweepDue(written, err) || u.sweep
-	} else if row.Inbox = p.Receipts; written {
+	} else {
+		s.canUpdate.Store(err == nil)
+	}
+	if written && !empty {
+		row.Inbox = p.Receipts
 		s.noteWritten(row, len(data))
 	}
 	return written, err

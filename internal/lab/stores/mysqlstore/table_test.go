@@ -90,16 +90,16 @@ func TestListsCrossPagesOfHeldFreeAndUnknownRows(t *testing.T) {
 	})
 }
 
-func TestAFreeLockTakesThreeStatementsAndANewNameFive(t *testing.T) {
+func TestAFreeLockTakesThreeStatementsEvenOnANewName(t *testing.T) {
 	onBoth(t, func(t *testing.T, d database) {
 		s := open(t, d.dsn)
 		d.create(t, "idle")
 		acquire(t, s, "first") // The first new name starts a sweep.
 		d.awaitRows(t, 1)
-		for _, want := range []int{5, 3, 3} {
-			assert.Equal(t, want, d.count(t, "Com_select Com_insert Com_update Com_stmt_prepare Com_begin", func() {
-				require.NoError(t, s.Release(t.Context(), acquire(t, s, "x")))
-			}))
+		for _, name := range []string{"x", "x", "y", "z"} {
+			assert.Equal(t, 3, d.count(t, "Com_select Com_insert Com_insert_select Com_update Com_stmt_prepare Com_begin", func() {
+				require.NoError(t, s.Release(t.Context(), acquire(t, s, name)))
+			}), name)
 		}
 	})
 }
