@@ -16,9 +16,16 @@
 //
 // # Requests
 //
-// A lock takes a read and two writes. While names keep turning out free, the read is left out. Concurrent
-// writes for different names go as nested transactions of one request, up to 32 at a time, which carries
-// the context values of its first caller. Each shared holder has a key and an etcd lease of its own.
+// A lock takes a read and two writes. The read is left out once eight names in a row were free, until one is
+// taken or 5 s pass without an acquisition. Concurrent writes for different names go as nested transactions of
+// one request, up to 32 at a time, which carries the context values of its first caller. Each shared holder
+// has a key and an etcd lease of its own.
+//
+// A member without a leader refuses the store's requests, which then go to the next member. etcd's client logs a
+// warning for each refusal. After 12 refusals, or the client's own 100 for a request about a lease, the request
+// waits at a member for the end of the election. A write is never repeated after silence. So writes can fail for the
+// second or two in which a member has not noticed that it is cut off. With a password, clientv3.New logs in at any
+// member, and can fail at one that is cut off. Call it again then.
 //
 // etcd cannot filter a range by content, so job.List transfers the names of all saved values, and then
 // fetches those without the field NoJob.

@@ -13,7 +13,7 @@ import (
 // repeated on another node. While names keep turning out free, that read is left out.
 const (
 	minStreak = 8
-	streakGap = 100 * time.Millisecond // After a pause the connection may be gone.
+	streakGap = 5 * time.Second // It covers the pauses of a quiet service. After a longer one the connection may be gone.
 )
 
 // streak counts the exclusive acquisitions in a row that have found their name free.

@@ -1,6 +1,10 @@
 package etcdstore_test
 
 import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -8,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/etcdstore"
 	"github.com/holdfast-go/holdfast/guard/etcdstore/internal/etcdtest"
 )
 
@@ -27,4 +32,53 @@ func TestFreeLocksReadOnlyInTheirGrantAndRefusalsStayReads(t *testing.T) {
 		require.ErrorIs(t, err, guard.ErrHeld)
 	}
 	assert.LessOrEqual(t, sent.writes.Load(), int64(1))
+}
+
+// beginStreak locks eight free names.
+func beginStreak(t *testing.T, s *etcdstore.Store) {
+	t.Helper()
+	for i := range 8 {
+		require.NoError(t, s.Release(t.Context(), acquire(t, s, request(fmt.Sprint("free", i)))))
+	}
+}
+
+func TestAFreeLockTakesTwoRoundTripsWhenCallsAreASecondApart(t *testing.T) {
+	t.Parallel()
+	var sent atomic.Int64
+	s := etcdstore.New(quietClient(t, etcdtest.Start(t, 1, "--unsafe-no-fsync"), "", intercept(func(_ context.Context, method string) error {
+		if method != "LeaseKeepAlive" {
+			sent.Add(1)
+		}
+		return nil
+	})...))
+	var counts []int64
+	for !slices.Contains(counts, 2) { // On a busy machine a write can take so long that the store reads after all.
+		require.Less(t, len(counts), 5, "the requests of each lock: %v", counts)
+		beginStreak(t, s)
+		time.Sleep(time.Second)
+		sent.Store(0)
+		require.NoError(t, s.Release(t.Context(), acquire(t, s, request(fmt.Sprint("new", len(counts))))))
+		counts = append(counts, sent.Load())
+	}
+}
+
+// The write takes the place of a read, which the store would have repeated on another member.
+func TestAWriteWithoutAReadThatGoesToASilentMemberStillGetsItsAnswer(t *testing.T) {
+	t.Parallel()
+	var silent atomic.Bool
+	s := etcdstore.New(quietClient(t, etcdtest.Start(t, 1, "--unsafe-no-fsync"), "", intercept(func(ctx context.Context, method string) error {
+		if method == "Txn" && silent.Swap(false) {
+			<-ctx.Done()
+		}
+		return nil
+	})...))
+	held := request("held")
+	held.TTL = time.Hour
+	acquire(t, s, held)
+	for name, want := range map[string]error{"held": guard.ErrHeld, "new": nil} {
+		beginStreak(t, s)
+		silent.Store(true)
+		_, err := s.Acquire(t.Context(), request(name))
+		assert.ErrorIs(t, err, want, name)
+	}
 }

@@ -10,14 +10,17 @@
 //
 // A request reads the row, and writes it if its version is unchanged. Otherwise it goes to the row's inbox,
 // and the next writer applies it. The inbox takes 16 requests, or 32 from holders, and others try again,
-// waiters after a pause. A free lock costs three statements, a new name five, and a renewal two. The time zone
-// of the connections does not matter, nor does any character set that extends ASCII. Each connection sets its own
-// lock_wait_timeout and innodb_lock_wait_timeout to 4 s. At the server's limit of connections the store
+// waiters after a pause. A free lock costs three statements, and a renewal two. A new name costs two more
+// in a store's first lock, and after an UPDATE has failed. Every 16th new name starts a sweep of two statements.
+//
+// The time zone of the connections does not matter, nor does any character set that extends ASCII. Each connection
+// sets its own lock_wait_timeout and innodb_lock_wait_timeout to 4 s. At the server's limit of connections the store
 // shares those that it has.
 //
 // # Connecting
 //
-// After a second without an answer the store closes its idle connections, and opens new ones.
+// After a second without an answer the store closes its idle connections, and opens new ones. While dials fail it
+// makes ten a second, and the calls that are waiting share their errors.
 //
 // A login has 12 s, whatever its caller's deadline is, and its connection serves the next call. While logins
 // take more than 3 s, the store tries another every 3 s, in case they lead to a machine that is off. After one
