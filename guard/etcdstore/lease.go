@@ -44,6 +44,10 @@ func (s *Store) lease(ctx context.Context, seconds int64) (*lease, error) {
 		delete(s.idle, seconds) // the others have been idle for longer
 		s.mu.Unlock()
 	}
+	return s.newLease(ctx, seconds)
+}
+
+func (s *Store) newLease(ctx context.Context, seconds int64) (*lease, error) {
 	sent := time.Now()
 	granted, err := s.grantLease(ctx, seconds)
 	if err != nil {

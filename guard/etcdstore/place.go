@@ -54,6 +54,11 @@ func (s *Store) join(ctx context.Context, r guard.Request, seconds, epoch int64,
 	if err != nil {
 		return nil, view{}, err
 	}
+	return s.joinWith(ctx, r, l, epoch, when...)
+}
+
+// joinWith is join with a lease from [Store.lease].
+func (s *Store) joinWith(ctx context.Context, r guard.Request, l *lease, epoch int64, when ...clientv3.Cmp) (*place, view, error) {
 	p := &place{lease: l, name: r.Name, shared: r.Places > 0, key: under(r.Name) + strconv.FormatInt(int64(l.id), 16), asked: func() {}}
 	if !s.enter(r.Owner, p) {
 		s.spare(l)

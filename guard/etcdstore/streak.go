@@ -53,18 +53,25 @@ func (s *Store) lookOrTake(ctx context.Context, r guard.Request, p *place) (_ *p
 	return p, now, err
 }
 
-// takeUnseen asks for a name without a read. If the node is silent, the others can still refuse it.
-func (s *Store) takeUnseen(ctx context.Context, r guard.Request, epoch int64) (*place, view, error) {
-	brief, cancel := context.WithTimeout(ctx, max(silence, 4*time.Duration(s.answerTime.Load())))
-	defer cancel()
-	p, now, err := s.join(brief, r, inSeconds(r.TTL), epoch, free(r.Name))
-	if err == nil || brief.Err() == nil {
+// takeUnseen asks for a name without a read. If the node is silent, the others can still refuse or grant it.
+func (s *Store) takeUnseen(ctx context.Context, r guard.Request, epoch int64) (p *place, now view, err error) {
+	var l *lease
+	seen, err := s.unlessOvertaken(ctx, r, func(ctx context.Context) (err error) {
+		l, err = s.lease(ctx, inSeconds(r.TTL))
+		return err
+	})
+	if err == nil && seen == nil {
+		seen, err = s.unlessOvertaken(ctx, r, func(ctx context.Context) (err error) {
+			p, now, err = s.joinWith(ctx, r, l, epoch, free(r.Name))
+			return err
+		})
+	}
+	if seen == nil {
 		return p, now, err
 	}
-	s.streak.note(false, 0)
-	now, err = s.read(ctx, r.Name, false)
+	now = *seen
 	if _, taken := now.holder(); p == nil || !taken || now.has(p) {
-		return p, now, err
+		return p, now, nil
 	}
 	s.forget(r.Owner)
 	go func() { // Without its lease the write fails if it still arrives.
@@ -73,4 +80,52 @@ func (s *Store) takeUnseen(ctx context.Context, r guard.Request, epoch int64) (*
 		_, _ = repeat(ctx, s, func(ctx context.Context) (bool, error) { return true, s.revoke(ctx, p.lease) })
 	}()
 	return nil, now, nil
+}
+
+// unlessOvertaken returns the error of write. If write is overdue and [Store.overtake] ends first, it cancels write
+// and returns the result of that instead.
+func (s *Store) unlessOvertaken(ctx context.Context, r guard.Request, write func(context.Context) error) (*view, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var (
+		seen    *view
+		seenErr error
+		ended   = make(chan struct{})
+	)
+	overdue := time.AfterFunc(max(silence, 4*time.Duration(s.answerTime.Load())), func() {
+		s.streak.note(false, 0)
+		seen, seenErr = s.overtake(ctx, r)
+		close(ended)
+		cancel()
+	})
+	err := write(ctx)
+	wasCanceled := err != nil && ctx.Err() != nil
+	if overdue.Stop() || !wasCanceled {
+		return nil, err
+	}
+	<-ended
+	return seen, seenErr
+}
+
+// overtake returns the state of the name once an earlier write is no longer worth waiting for. That is at once if
+// the name is taken. Otherwise the write may only be slow, and undoing it would take several more that are as slow.
+// But if etcd commits a later write first, the earlier one is lost, at a silent node or with a leader. That later
+// write creates the lease for the next attempt.
+func (s *Store) overtake(ctx context.Context, r guard.Request) (*view, error) {
+	now, err := s.read(ctx, r.Name, false)
+	if err != nil {
+		return nil, err
+	}
+	if _, taken := now.holder(); taken {
+		return &now, nil
+	}
+	l, err := s.newLease(ctx, inSeconds(r.TTL))
+	if err != nil {
+		return nil, err
+	}
+	s.spare(l)
+	if now, err = s.read(ctx, r.Name, false); err != nil { // Both writes may have been in one commit.
+		return nil, err
+	}
+	return &now, nil
 }

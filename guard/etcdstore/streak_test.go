@@ -4,12 +4,15 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/etcdstore"
@@ -81,4 +84,61 @@ func TestAWriteWithoutAReadThatGoesToASilentMemberStillGetsItsAnswer(t *testing.
 		_, err := s.Acquire(t.Context(), request(name))
 		assert.ErrorIs(t, err, want, name)
 	}
+}
+
+// The store used to take a slow write for a lost one. It undid the write and sent another, so a Try ran out of time.
+func TestASlowWriteWithoutAReadIsAwaited(t *testing.T) {
+	t.Parallel()
+	node := etcdtest.Start(t, 1, "--unsafe-no-fsync")[0]
+	for _, needsLease := range []bool{false, true} {
+		var commit atomic.Int64
+		var disk sync.Mutex // etcd commits writes in their order.
+		sent := new(traffic)
+		slowDisk := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			txn, isTxn := req.(*etcdserverpb.TxnRequest)
+			if isRead := isTxn && txn.GetSuccess()[0].GetRequestRange() != nil; !isRead {
+				disk.Lock()
+				defer disk.Unlock()
+				select {
+				case <-time.After(time.Duration(commit.Load())):
+				case <-ctx.Done():
+				}
+			}
+			return next(ctx, method, req, reply, conn, opts...)
+		}
+		s := etcdstore.New(connect(t, node.URL, nil, grpc.WithChainUnaryInterceptor(sent.count, slowDisk)))
+		beginStreak(t, s)
+		if needsLease {
+			acquire(t, s, request("takes the idle lease"))
+		}
+		sent.writes.Store(0)
+		commit.Store(int64(400 * time.Millisecond))
+		acquire(t, s, request(fmt.Sprint(needsLease)))
+		assert.EqualValues(t, 1, sent.writes.Load(), "needs a lease: %v", needsLease)
+	}
+}
+
+// etcd may commit the write together with the later one, and answer that first.
+func TestAWriteWithoutAReadStandsIfItIsCommittedButOvertaken(t *testing.T) {
+	t.Parallel()
+	var holdBack atomic.Bool
+	heldBack := make(chan func(), 1)
+	sent := new(traffic)
+	oneCommit := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		if _, isTxn := req.(*etcdserverpb.TxnRequest); isTxn && holdBack.Swap(false) {
+			heldBack <- func() { assert.NoError(t, next(t.Context(), method, req, new(etcdserverpb.TxnResponse), conn)) }
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		if _, isGrant := req.(*etcdserverpb.LeaseGrantRequest); isGrant && len(heldBack) > 0 {
+			(<-heldBack)()
+		}
+		return next(ctx, method, req, reply, conn, opts...)
+	}
+	s := etcdstore.New(connect(t, etcdtest.Start(t, 1, "--unsafe-no-fsync")[0].URL, nil, grpc.WithChainUnaryInterceptor(sent.count, oneCommit)))
+	beginStreak(t, s)
+	sent.writes.Store(0)
+	holdBack.Store(true)
+	acquire(t, s, request("x"))
+	assert.EqualValues(t, 1, sent.writes.Load())
 }

@@ -19,8 +19,8 @@
 //
 // # Connecting
 //
-// After a second without an answer the store closes its idle connections, and opens new ones. While dials fail it
-// makes ten a second, and the calls that are waiting share their errors.
+// After a second without an answer the store closes its idle connections, and opens new ones. While it has no working
+// connection, it dials ten times a second, and the calls that are waiting share the errors.
 //
 // A login has 12 s, whatever its caller's deadline is, and its connection serves the next call. While logins
 // take more than 3 s, the store tries another every 3 s, in case they lead to a machine that is off. After one
