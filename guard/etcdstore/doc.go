@@ -17,13 +17,15 @@
 // # Requests
 //
 // A lock takes a read and two writes. The read is left out once eight names in a row were free, until one is
-// taken or 5 s pass without an acquisition. Concurrent writes for different names go as nested transactions of
-// one request, up to 32 at a time, which carries the context values of its first caller. Each shared holder
-// has a key and an etcd lease of its own.
+// taken or 5 s pass without an acquisition. If an election or a silent member loses a write that had no read, the
+// store cancels it by revoking its lease, which costs that lock a few more round trips.
+//
+// Concurrent writes for different names go as nested transactions of one request, up to 32 at a time, which carries
+// the context values of its first caller. Each shared holder has a key and an etcd lease of its own.
 //
 // A member without a leader refuses the store's requests, which then go to the next member. etcd's client logs a
 // warning for each refusal. After 12 refusals, or the client's own 100 for a request about a lease, the request
-// waits at a member for the end of the election. A write is never repeated after silence. So writes can fail for the
+// waits at a member for the end of the election. A write that may still arrive is never repeated. So writes can fail for the
 // second or two in which a member has not noticed that it is cut off. With a password, clientv3.New logs in at any
 // member, and can fail at one that is cut off. Call it again then.
 //

@@ -69,17 +69,29 @@ func (s *Store) takeUnseen(ctx context.Context, r guard.Request, epoch int64) (p
 	if seen == nil {
 		return p, now, err
 	}
-	now = *seen
-	if _, taken := now.holder(); p == nil || !taken || now.has(p) {
-		return p, now, nil
+	if p == nil || seen.has(p) {
+		return p, *seen, nil
 	}
-	s.forget(r.Owner)
-	go func() { // Without its lease the write fails if it still arrives.
-		ctx, cancel := storekit.Limit(context.WithoutCancel(ctx))
-		defer cancel()
-		_, _ = repeat(ctx, s, func(ctx context.Context) (bool, error) { return true, s.revoke(ctx, p.lease) })
-	}()
-	return nil, now, nil
+	if err := s.withdraw(ctx, r.Owner, p, *seen); err != nil {
+		return p, view{}, err
+	}
+	return nil, *seen, nil
+}
+
+// withdraw ends the lease of p, so that its write fails if it still arrives. It waits for that if the name is free,
+// since the late write could take the name and refuse the owner's next one.
+func (s *Store) withdraw(ctx context.Context, owner string, p *place, now view) error {
+	if _, taken := now.holder(); taken {
+		go func() {
+			ctx, cancel := storekit.Limit(context.WithoutCancel(ctx))
+			defer cancel()
+			_, _ = repeat(ctx, s, func(ctx context.Context) (bool, error) { return true, s.revoke(ctx, p.lease) })
+		}()
+	} else if err := s.revoke(ctx, p.lease); err != nil {
+		return err
+	}
+	s.forget(owner)
+	return nil
 }
 
 // unlessOvertaken returns the error of write. If write is overdue and [Store.overtake] ends first, it cancels write

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -68,21 +69,32 @@ func TestAFreeLockTakesTwoRoundTripsWhenCallsAreASecondApart(t *testing.T) {
 // The write takes the place of a read, which the store would have repeated on another member.
 func TestAWriteWithoutAReadThatGoesToASilentMemberStillGetsItsAnswer(t *testing.T) {
 	t.Parallel()
+	node := etcdtest.Start(t, 1, "--unsafe-no-fsync")[0]
 	var silent atomic.Bool
-	s := etcdstore.New(quietClient(t, etcdtest.Start(t, 1, "--unsafe-no-fsync"), "", intercept(func(ctx context.Context, method string) error {
-		if method == "Txn" && silent.Swap(false) {
+	var leaseOfWrite atomic.Int64
+	member := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		if txn, isTxn := req.(*etcdserverpb.TxnRequest); isTxn && silent.Swap(false) {
+			leaseOfWrite.Store(txn.GetSuccess()[0].GetRequestPut().GetLease())
 			<-ctx.Done()
 		}
-		return nil
-	})...))
-	held := request("held")
-	held.TTL = time.Hour
-	acquire(t, s, held)
+		return next(ctx, method, req, reply, conn, opts...)
+	}
+	s, admin := etcdstore.New(connect(t, node.URL, nil, grpc.WithChainUnaryInterceptor(member))), etcdtest.Client(t, node)
+	lasting := func(name string) guard.Request {
+		r := request(name)
+		r.TTL = time.Hour
+		return r
+	}
+	acquire(t, s, lasting("held"))
 	for name, want := range map[string]error{"held": guard.ErrHeld, "new": nil} {
 		beginStreak(t, s)
 		silent.Store(true)
-		_, err := s.Acquire(t.Context(), request(name))
-		assert.ErrorIs(t, err, want, name)
+		_, err := s.Acquire(t.Context(), lasting(name))
+		require.ErrorIs(t, err, want, name)
+		assert.Eventually(t, func() bool {
+			left, err := admin.TimeToLive(t.Context(), clientv3.LeaseID(leaseOfWrite.Load()))
+			return err == nil && left.TTL < 0
+		}, patience, 10*time.Millisecond, "the write for %q could still succeed", name)
 	}
 }
 
