@@ -103,6 +103,8 @@ func (s *Store) do(ctx context.Context, name string, op *operation) result {
 	}
 	op.answer, op.since, op.holderOnly = make(chan result, 1), time.Now(), s.poster == nil
 	defer op.withdrawn.Store(true)
+	stopPreview := func() {}
+	defer func() { stopPreview() }()
 	var overdue <-chan time.Time
 	var refusals <-chan result // It is nil until op is overdue.
 	asked := op.call           // The worker changes the original.
@@ -123,9 +125,7 @@ func (s *Store) do(ctx context.Context, name string, op *operation) result {
 			return res
 		case <-overdue:
 			refusals = op.refusals
-			if len(refusals) == 0 {
-				go s.preview(name, asked, op.refusals)
-			}
+			stopPreview = s.startPreview(name, asked, op.refusals)
 		case res := <-refusals:
 			op.withdrawn.Store(true)
 			res.mayBeGranted = op.read.Load()

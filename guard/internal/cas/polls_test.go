@@ -3,10 +3,12 @@ package cas_test
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -44,5 +46,45 @@ func TestPollsLeaveConnectionsForOtherRequests(t *testing.T) {
 		ran, err := guard.Try(t.Context(), lockOn(t, store), nothing)
 		require.NoError(t, err)
 		require.True(t, ran)
+	})
+}
+
+// frozen is a backend whose reads get no answer.
+type frozen struct {
+	posting
+
+	reads, waiting atomic.Int32
+}
+
+func (f *frozen) Read(ctx context.Context, _ string) (cas.Row, error) {
+	f.reads.Add(1)
+	f.waiting.Add(1)
+	defer f.waiting.Add(-1)
+	<-ctx.Done()
+	return cas.Row{}, ctx.Err()
+}
+
+// askInVain sends that many acquisitions of new names at once, and returns when they have run out of time.
+func askInVain(t *testing.T, s *cas.Store, calls int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
+	defer cancel()
+	for i := range calls {
+		go func() { _, _ = s.Acquire(ctx, request(fmt.Sprint(i))) }()
+	}
+	<-ctx.Done()
+	synctest.Wait()
+}
+
+// Those that were waiting for their turn used to stay, and went on to read for nobody.
+func TestPreviewsEndWithTheirCallers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const calls = 100
+		backend := &frozen{posting: posting{link{server: newServer()}}}
+		askInVain(t, open(t, backend), calls)
+		backend.reads.Store(0)
+		assert.EqualValues(t, calls, backend.waiting.Load(), "only the reads of the workers are left")
+		time.Sleep(time.Minute)
+		assert.Zero(t, backend.reads.Load())
 	})
 }

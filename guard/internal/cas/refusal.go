@@ -24,9 +24,18 @@ func (s *Store) patience(ctx context.Context) time.Duration {
 	return patience
 }
 
-// preview reads for an acquisition that has no refusal yet, since it may be queued behind a slow write.
-func (s *Store) preview(name string, c call, refusals chan<- result) {
-	row := s.poll(name)
+// startPreview reads for an acquisition that has no refusal yet, since it may be queued behind a slow write. The caller
+// must stop the preview when it leaves, or previews would pile up while the server is silent.
+func (s *Store) startPreview(name string, c call, refusals chan result) (stop context.CancelFunc) {
+	ctx, stop := context.WithCancel(s.life)
+	if len(refusals) == 0 {
+		go s.preview(ctx, name, c, refusals)
+	}
+	return stop
+}
+
+func (s *Store) preview(ctx context.Context, name string, c call, refusals chan<- result) {
+	row := s.poll(ctx, name)
 	if row.Record == nil {
 		return
 	}

@@ -120,7 +120,7 @@ func (s *Store) observe(ctx context.Context, name string, w *watch) {
 			return
 		}
 		sent := time.Now()
-		s.report(name, w, s.poll(name), sent)
+		s.report(name, w, s.poll(s.life, name), sent)
 	}
 }
 
