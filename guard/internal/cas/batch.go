@@ -89,8 +89,10 @@ func (op *operation) outrun(row Row) bool {
 }
 
 // batch gathers the operations of this process on one name. They share a read and a write, since
-// they would otherwise only defeat each other. Store.mu protects the fields.
+// they would otherwise only defeat each other. Store.mu protects the fields after the first.
 type batch struct {
+	writes atomic.Int32 // that are on their way
+
 	waiting []*operation
 	workers int
 	began   time.Time // of the latest attempt
@@ -125,7 +127,7 @@ func (s *Store) do(ctx context.Context, name string, op *operation) result {
 			return res
 		case <-overdue:
 			refusals = op.refusals
-			stopPreview = s.startPreview(name, asked, op.refusals)
+			stopPreview = s.startPreview(name, b, op, asked)
 		case res := <-refusals:
 			op.withdrawn.Store(true)
 			res.mayBeGranted = op.read.Load()
@@ -164,7 +166,7 @@ func (s *Store) startWorker(name string, b *batch, leaseEnd time.Time) time.Dura
 // work does not use the callers' contexts: a driver closes the connection of a cancelled request. If the
 // backend outlasts the limits of a read and a write, all callers have left, and another worker takes over.
 func (s *Store) work(name string, b *batch) {
-	for u := (update{store: s, name: name}); s.gather(&u, b); {
+	for u := (update{store: s, batch: b, name: name}); s.gather(&u, b); {
 		successor := time.AfterFunc(2*storekit.CallLimit, func() { s.work(name, b) })
 		if err := u.attempt(); err != nil {
 			u.answer(func(op *operation) bool { op.result = result{err: err}; return true })

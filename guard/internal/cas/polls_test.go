@@ -49,17 +49,21 @@ func TestPollsLeaveConnectionsForOtherRequests(t *testing.T) {
 	})
 }
 
-// frozen is a backend whose reads get no answer.
-type frozen struct {
+// unanswering is a backend that leaves its next reads without an answer.
+type unanswering struct {
 	posting
 
+	toIgnore       atomic.Int32
 	reads, waiting atomic.Int32
 }
 
-func (f *frozen) Read(ctx context.Context, _ string) (cas.Row, error) {
-	f.reads.Add(1)
-	f.waiting.Add(1)
-	defer f.waiting.Add(-1)
+func (u *unanswering) Read(ctx context.Context, name string) (cas.Row, error) {
+	u.reads.Add(1)
+	if u.toIgnore.Add(-1) < 0 {
+		return u.posting.Read(ctx, name)
+	}
+	u.waiting.Add(1)
+	defer u.waiting.Add(-1)
 	<-ctx.Done()
 	return cas.Row{}, ctx.Err()
 }
@@ -79,12 +83,39 @@ func askInVain(t *testing.T, s *cas.Store, calls int) {
 // Those that were waiting for their turn used to stay, and went on to read for nobody.
 func TestPreviewsEndWithTheirCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const calls = 100
-		backend := &frozen{posting: posting{link{server: newServer()}}}
-		askInVain(t, open(t, backend), calls)
+		t.Cleanup(func() { time.Sleep(time.Minute) })
+		backend := &unanswering{posting: posting{link{server: newServer()}}}
+		backend.slowDown(5 * time.Second)
+		time.AfterFunc(100*time.Millisecond, func() { backend.toIgnore.Store(1000) }) // The calls have read by then.
+		askInVain(t, open(t, backend), 100)
+		require.Greater(t, backend.reads.Load(), int32(100), "there were previews")
+		assert.Zero(t, backend.waiting.Load())
 		backend.reads.Store(0)
-		assert.EqualValues(t, calls, backend.waiting.Load(), "only the reads of the workers are left")
 		time.Sleep(time.Minute)
 		assert.Zero(t, backend.reads.Load())
+	})
+}
+
+func TestASilentServerGetsOnePreviewForAllCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backend := &unanswering{posting: posting{link{server: newServer()}}}
+		backend.toIgnore.Store(1000)
+		askInVain(t, open(t, backend), 100)
+		assert.EqualValues(t, 100+1, backend.reads.Load())
+	})
+}
+
+func TestAPreviewGetsARefusalPastEachDeadConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backend := &unanswering{posting: posting{link{server: newServer()}}}
+		acquire(t, backend.client(t, 0), request("x"))
+		name := lockOn(t, open(t, backend))
+		for range 2 {
+			backend.toIgnore.Store(1)
+			ran, err := guard.Try(t.Context(), name, nothing)
+			require.NoError(t, err)
+			assert.False(t, ran)
+			time.Sleep(15 * time.Second)
+		}
 	})
 }

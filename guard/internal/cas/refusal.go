@@ -26,11 +26,22 @@ func (s *Store) patience(ctx context.Context) time.Duration {
 
 // startPreview reads for an acquisition that has no refusal yet, since it may be queued behind a slow write. The caller
 // must stop the preview when it leaves, or previews would pile up while the server is silent.
-func (s *Store) startPreview(name string, c call, refusals chan result) (stop context.CancelFunc) {
+//
+// Without such a write it is a read that is overdue. One preview may then get past a dead connection. Further ones
+// are left out until a read has succeeded, since they would double the logins on a server that is silent.
+func (s *Store) startPreview(name string, b *batch, op *operation, asked call) (stop context.CancelFunc) {
 	ctx, stop := context.WithCancel(s.life)
-	if len(refusals) == 0 {
-		go s.preview(ctx, name, c, refusals)
+	if len(op.refusals) > 0 {
+		return stop
 	}
+	behindWrite := op.read.Load() || b.writes.Load() > 0
+	if !behindWrite {
+		alreadyTried := s.readRepeated.Swap(true)
+		if alreadyTried {
+			return stop
+		}
+	}
+	go s.preview(ctx, name, asked, op.refusals)
 	return stop
 }
 

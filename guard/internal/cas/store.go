@@ -43,7 +43,8 @@ type Store struct {
 	waiters waiters
 	polls   chan struct{} // It has one element for each running poll.
 
-	canUpdate atomic.Bool // The latest write to an existing row had no error; see createsEmpty.
+	readRepeated atomic.Bool // No read has succeeded since a preview repeated one; see startPreview.
+	canUpdate    atomic.Bool // The latest write to an existing row had no error; see createsEmpty.
 
 	pauses        storekit.Expiring[writePause] // by name
 	unsettled     storekit.Expiring[int64]      // by name; see noteUnsettled

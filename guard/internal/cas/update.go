@@ -14,6 +14,7 @@ import (
 // update applies operations to one record until all are answered.
 type update struct {
 	store *Store
+	batch *batch
 	name  string
 	ops   []*operation
 	last  Row  // It has a record if this process has written one from which a release can start.
@@ -166,6 +167,8 @@ func (u *update) write(row Row, data []byte, p Post, empty bool) (written bool, 
 		row.Record = &record.Record{Name: u.name, Updated: row.Now}
 		data, _ = Encode(row.Record)
 	}
+	u.batch.writes.Add(1)
+	defer u.batch.writes.Add(-1)
 	err = s.request(s.working, func(ctx context.Context) error {
 		if s.poster == nil || empty {
 			row.Version, err = s.backend.Write(ctx, row, data)
