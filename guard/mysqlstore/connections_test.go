@@ -7,6 +7,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"io"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -24,6 +25,7 @@ import (
 type network struct {
 	limit        int32
 	open, dialed atomic.Int32
+	queries      atomic.Int32
 	dropped      atomic.Int32 // Connections up to this number never answer.
 }
 
@@ -45,6 +47,7 @@ type connection struct {
 func (c connection) Close() error { c.network.open.Add(-1); return nil }
 
 func (c connection) QueryContext(ctx context.Context, _ string, _ []driver.NamedValue) (driver.Rows, error) {
+	c.network.queries.Add(1)
 	if time.Sleep(10 * time.Millisecond); c.number <= c.network.dropped.Load() {
 		<-ctx.Done()
 	}
@@ -135,4 +138,26 @@ func TestAnAbandonedStatementKeepsItsConnectionUntilItsLimitOrClose(t *testing.T
 		synctest.Wait()
 		assert.Zero(t, n.open.Load())
 	})
+}
+
+func TestAQueuedReadIsSentOnlyIfItsCallerStillWaits(t *testing.T) {
+	const calls, atOnce = 100, 16
+	for deadline, want := range map[time.Duration]int{5 * time.Millisecond: atOnce, time.Second: calls} {
+		synctest.Test(t, func(t *testing.T) {
+			n := &network{limit: 100}
+			s := openConnector(t, connectFunc(func() (driver.Conn, error) { return n.Open("") }))
+			ctx, cancel := context.WithTimeout(t.Context(), deadline)
+			defer cancel()
+			var all sync.WaitGroup
+			for i := range calls {
+				all.Go(func() { // Each call ends after its read, since the network has no rows.
+					_, _ = s.Acquire(ctx, guard.Request{Name: strconv.Itoa(i), Owner: "owner", TTL: time.Minute})
+				})
+			}
+			all.Wait()
+			time.Sleep(time.Minute)
+			assert.EqualValues(t, want, n.queries.Load(), "with a deadline of %v", deadline)
+			listAtOnce(t, s, calls)
+		})
+	}
 }

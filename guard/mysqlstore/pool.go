@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfast-go/holdfast/guard/internal/cas"
 	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/untraced"
@@ -23,6 +24,8 @@ const connections = 16
 // that the client of a waiting statement has left, so each abandoned one would keep its session. The
 // limits are in seconds and apply to each wait; two waits fit into [storekit.CallLimit].
 const limitLockWaits = `SET SESSION lock_wait_timeout = 4, SESSION innodb_lock_wait_timeout = 4`
+
+var errUnwanted = errors.New("nobody waits for this read any more")
 
 // pool runs statements and classifies their errors.
 type pool struct {
@@ -87,10 +90,8 @@ func (p *pool) run(ctx context.Context, verb string, statement func(context.Cont
 	if err := p.redial.await(ctx, p.hasIdle); err != nil {
 		return p.classify(verb, err)
 	}
-	select {
-	case p.running <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := p.enter(ctx); err != nil {
+		return err
 	}
 	err := storekit.Await(ctx, func() error {
 		leave := sync.OnceFunc(func() { <-p.running })
@@ -106,6 +107,29 @@ func (p *pool) run(ctx context.Context, verb string, statement func(context.Cont
 		return ctx.Err()
 	}
 	return err
+}
+
+// enter adds a statement to running. A read that had to wait is dropped if its callers have left meanwhile,
+// so that a slow or silent server gets no backlog of reads for nobody.
+func (p *pool) enter(ctx context.Context) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	select {
+	case p.running <- struct{}{}:
+		return nil
+	default:
+	}
+	select {
+	case p.running <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if cas.Unwanted(ctx) {
+		<-p.running
+		return errUnwanted
+	}
+	return nil
 }
 
 // sendOrShare is send, but at the server's limit of connections the statement waits for an open one.

@@ -50,6 +50,16 @@ type workerKey struct{}
 // call must return when its context ends.
 func Unattended(ctx context.Context) bool { return ctx.Value(workerKey{}) != nil }
 
+type readersKey struct{}
+
+// Unwanted reports whether ctx belongs to a read whose callers have all left. The context does not end then, since
+// that could cost a connection, but a Backend need not send the read. It may ask only before its Read returns.
+func Unwanted(ctx context.Context) bool {
+	ops, isRead := ctx.Value(readersKey{}).([]*operation)
+	isAwaited := func(op *operation) bool { return !op.withdrawn.Load() }
+	return isRead && !slices.ContainsFunc(ops, isAwaited)
+}
+
 // Poster is a Backend whose rows have an inbox. The calls of a write that loses its race are appended to
 // it, and each writer applies them before its own, so nearby clients cannot starve a distant one. Other
 // backends have neither queues nor shared locks, so only the holder writes a taken name.
