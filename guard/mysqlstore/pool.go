@@ -109,8 +109,8 @@ func (p *pool) run(ctx context.Context, verb string, statement func(context.Cont
 	return err
 }
 
-// enter adds a statement to running. A read that had to wait is dropped if its callers have left meanwhile,
-// so that a slow or silent server gets no backlog of reads for nobody.
+// enter waits for a slot in p.running. A read that had to wait is dropped if its callers have left meanwhile,
+// so that a slow or silent server gets no backlog of abandoned reads.
 func (p *pool) enter(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err

@@ -48,7 +48,7 @@ func (p *proxy) pass() { p.err.Store(new(error)) }
 
 var errHungUp = errors.New("invalid connection")
 
-// Each attempt of each call used to dial, so ten calls a second made 300 dials a second.
+// Each call makes many attempts, and without the pause each of them would dial.
 func TestWhileDialsFailAStoreMakesTenASecond(t *testing.T) {
 	for _, cause := range []error{errHungUp, errors.New("connect: connection refused"), errors.New("Error 1040: Too many connections")} {
 		for _, perSecond := range []int{10, tier.Pick(20, 100)} {

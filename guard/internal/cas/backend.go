@@ -53,7 +53,8 @@ func Unattended(ctx context.Context) bool { return ctx.Value(workerKey{}) != nil
 type readersKey struct{}
 
 // Unwanted reports whether ctx belongs to a read whose callers have all left. The context does not end then, since
-// that could cost a connection, but a Backend need not send the read. It may ask only before its Read returns.
+// that could cost a connection, but a Backend need not send the read. Unwanted must not be called after
+// the Backend's Read has returned.
 func Unwanted(ctx context.Context) bool {
 	ops, isRead := ctx.Value(readersKey{}).([]*operation)
 	isAwaited := func(op *operation) bool { return !op.withdrawn.Load() }

@@ -89,9 +89,9 @@ func (op *operation) outrun(row Row) bool {
 }
 
 // batch gathers the operations of this process on one name. They share a read and a write, since
-// they would otherwise only defeat each other. Store.mu protects the fields after the first.
+// they would otherwise only defeat each other. Store.mu protects all fields but writes.
 type batch struct {
-	writes atomic.Int32 // that are on their way
+	writes atomic.Int32 // It counts the writes in flight.
 
 	waiting []*operation
 	workers int

@@ -47,7 +47,7 @@ func askInVain(t *testing.T, s *cas.Store, calls int) {
 	synctest.Wait()
 }
 
-// Those that were waiting for their turn used to stay, and went on to read for nobody.
+// This includes the previews that still wait for their turn among the polls.
 func TestPreviewsEndWithTheirCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) })

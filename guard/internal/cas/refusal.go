@@ -27,8 +27,9 @@ func (s *Store) patience(ctx context.Context) time.Duration {
 // startPreview reads for an acquisition that has no refusal yet, since it may be queued behind a slow write. The caller
 // must stop the preview when it leaves, or previews would pile up while the server is silent.
 //
-// Without such a write it is a read that is overdue. One preview may then get past a dead connection. Further ones
-// are left out until a read has succeeded, since they would double the logins on a server that is silent.
+// If there is no such write, the acquisition's own read is overdue, and a preview may get past a dead connection.
+// The store sends only one of those until a read succeeds, since one for each call would double the logins on a
+// silent server.
 func (s *Store) startPreview(name string, b *batch, op *operation, asked call) (stop context.CancelFunc) {
 	ctx, stop := context.WithCancel(s.life)
 	if len(op.refusals) > 0 {
