@@ -81,19 +81,13 @@ func Do(ctx context.Context, s Session, name string, work func(context.Context) 
 	return errors.Join(err, lease.Release(context.WithoutCancel(ctx)))
 }
 
-// Pairs is a Session that is only good for pipelines of many names.
-type Pairs interface {
-	// Pairs acquires all names and then releases them.
-	Pairs(ctx context.Context, names []string) error
-}
-
 // ErrLost reports that a renewal found the lock gone.
 var ErrLost = errors.New("contest: the lock is lost")
 
 // All returns the contestants in the order of the tables.
 func All() []Contestant {
 	var all []Contestant
-	all = append(all, floor(), autopipeline(), ceiling())
+	all = append(all, floor(), autopipeline())
 	all = append(all, redislocks()...)
 	all = append(all, redsyncs()...)
 	all = append(all, rueidislocks()...)

@@ -12,7 +12,7 @@ import (
 func TestTheFirstTableComparesWithTheFastestOtherLibrary(t *testing.T) {
 	page := report.Page{Current: true}
 	for shape, rates := range map[string]map[string]float64{
-		"8 goroutines":   {"holdfast": 220, "redislock": 200, "redsync-rueidis": 100, "ceiling": 900, "holdfast-one": 900},
+		"8 goroutines":   {"holdfast": 220, "redislock": 200, "redsync-rueidis": 100, "floor": 900, "holdfast-one": 900},
 		"64 goroutines":  {"holdfast": 220, "redislock": 100, "redsync-rueidis": 200},
 		"256 goroutines": {"holdfast": 220, "floor": 100},
 	} {
@@ -43,7 +43,7 @@ func (l load) results(v float64) []work.Result {
 	if l.peer == "" {
 		return []work.Result{result("holdfast", v)}
 	}
-	return []work.Result{result("holdfast", 1000*v), result(l.peer, 1000), result("floor", 2000), result("ceiling", 3000)}
+	return []work.Result{result("holdfast", 1000*v), result(l.peer, 1000), result("floor", 2000)}
 }
 
 // verdicts returns the lines of the bars that have a number.

@@ -107,7 +107,7 @@ func class(contestant string) string {
 	switch {
 	case strings.HasPrefix(contestant, "holdfast"):
 		return "ours"
-	case contestant == "floor" || contestant == "ceiling":
+	case contestant == "floor":
 		return "floor"
 	}
 	return "peer"

@@ -21,7 +21,7 @@ const legend = `
 - A **peer** is what holdfast is compared with. **The best peer** is the other library with the highest median rate under that load,
   or with the shortest time where times are compared.
 - **floor** is a minimal lock made of bare go-redis commands, without fencing tokens. **autopipeline** sends the same commands through
-  go-redis's automatic pipelining. **ceiling** sends holdfast's own scripts in hand-made pipelines, without waiting or checks.
+  go-redis's automatic pipelining.
 - **holdfast** runs with default options. A suffix names an option or another store, as in holdfast-keep and holdfast-etcd;
   holdfast-quorum is Redlock. [Contestants](#contestants) describes every variant.
 - **Hand-over** is the time from just before a release until the next holder has the lock. **Crossings** are hand-overs between processes.

@@ -49,7 +49,7 @@ func start(c contest.Contestant, env contest.Env) (session, error) {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), hangs, errHung)
 	defer cancel()
 	for i := range 50 {
-		switch err := s.pair(ctx, []string{fmt.Sprintf("warm-%s-%d-%d", c.Name, os.Getpid(), i)}); {
+		switch err := s.pair(ctx, fmt.Sprintf("warm-%s-%d-%d", c.Name, os.Getpid(), i)); {
 		case errors.Is(err, errHung):
 			return s, nil // warm enough; it may do better when it counts
 		case err != nil:
@@ -60,13 +60,9 @@ func start(c contest.Contestant, env contest.Env) (session, error) {
 	return s, nil
 }
 
-// pair acquires and releases names once: several for those that only do
-// pipelines, one for all others.
-func (s session) pair(ctx context.Context, names []string) error {
-	if p, ok := s.Session.(contest.Pairs); ok {
-		return p.Pairs(ctx, names)
-	}
-	l, err := s.Acquire(ctx, names[0])
+// pair acquires and releases name once.
+func (s session) pair(ctx context.Context, name string) error {
+	l, err := s.Acquire(ctx, name)
 	switch {
 	case err == nil:
 		return l.Release(ctx)
@@ -74,14 +70,6 @@ func (s session) pair(ctx context.Context, names []string) error {
 		return errHung
 	}
 	return err
-}
-
-// batch is how many names of a goroutine each pair takes.
-func (s session) batch() int {
-	if _, ok := s.Session.(contest.Pairs); ok {
-		return 64
-	}
-	return 1
 }
 
 // context returns what an uncontended acquire gets. For those that can hang even

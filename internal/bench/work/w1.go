@@ -45,7 +45,7 @@ func W1(r *Run, l Load) error {
 func (r *Run) w1(s session, dur time.Duration) (Metrics, error) {
 	ctx, cancel := s.context(dur + hangs)
 	defer cancel()
-	name := []string{r.newName()}
+	name := r.newName()
 	for range 100 {
 		if err := s.pair(ctx, name); err != nil {
 			return nil, err
@@ -90,7 +90,7 @@ func (r *Run) onTheWire(c contest.Contestant, shape Shape) (Metrics, error) {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), hangs, errHung)
 	defer cancel()
 	for range pairs {
-		if err := s.pair(ctx, []string{"wire"}); err != nil {
+		if err := s.pair(ctx, "wire"); err != nil {
 			return nil, err
 		}
 	}

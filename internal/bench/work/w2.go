@@ -3,7 +3,6 @@ package work
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,17 +29,13 @@ type lanes struct {
 }
 
 func (r *Run) w2(s session, shape Shape, dur time.Duration) (Metrics, error) {
-	names := make([]string, shape.Goroutines)
-	for i := range names {
-		names[i] = r.newName()
-	}
-	groups := slices.Collect(slices.Chunk(names, s.batch()))
-	l := &lanes{session: s, gate: make(chan struct{}), took: make([]stats.Hist, len(groups)), errs: make([]error, len(groups))}
+	l := &lanes{session: s, gate: make(chan struct{}), took: make([]stats.Hist, shape.Goroutines), errs: make([]error, shape.Goroutines)}
 	ctx, cancel := s.context(dur + hangs)
 	defer cancel()
-	for i, group := range groups {
+	for i := range shape.Goroutines {
+		name := r.newName()
 		l.warm.Add(1)
-		l.done.Go(func() { l.errs[i] = l.run(ctx, group, &l.took[i]) })
+		l.done.Go(func() { l.errs[i] = l.run(ctx, name, &l.took[i]) })
 	}
 	l.warm.Wait()
 	m := startMeter(r.Servers[:1])
@@ -56,7 +51,7 @@ func (r *Run) w2(s session, shape Shape, dur time.Duration) (Metrics, error) {
 	for i := range l.took {
 		took.Merge(&l.took[i])
 	}
-	n := took.N() * float64(len(names)) / float64(len(groups))
+	n := took.N()
 	return Metrics{
 		"pairs/s": n / u.took.Seconds(), "p50 µs": took.Quantile(.5), "p99 µs": took.Quantile(.99), "max µs": took.Max(),
 		"commands/pair": u.Sum(s.Sends) / n, "allocs/pair": u.mallocs / n,
@@ -64,9 +59,9 @@ func (r *Run) w2(s session, shape Shape, dur time.Duration) (Metrics, error) {
 	}, nil
 }
 
-func (l *lanes) run(ctx context.Context, names []string, took *stats.Hist) error {
+func (l *lanes) run(ctx context.Context, name string, took *stats.Hist) error {
 	for range 5 {
-		if err := l.pair(ctx, names); err != nil {
+		if err := l.pair(ctx, name); err != nil {
 			l.warm.Done()
 			return err
 		}
@@ -74,7 +69,7 @@ func (l *lanes) run(ctx context.Context, names []string, took *stats.Hist) error
 	l.warm.Done()
 	<-l.gate
 	for last := time.Now(); took.N() == 0 || !l.stop.Load(); {
-		if err := l.pair(ctx, names); err != nil {
+		if err := l.pair(ctx, name); err != nil {
 			return err
 		}
 		now := time.Now()

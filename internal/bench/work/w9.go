@@ -73,14 +73,14 @@ func (r *Run) w9(shape Shape, l Load) error {
 func (r *Run) alone(clients []session, shape Shape, dur time.Duration) (Metrics, error) {
 	ctx, cancel := clients[0].context(dur + hangs)
 	defer cancel()
-	calls, name := shape.calls(), []string{r.newName()}
+	calls, name := shape.calls(), r.newName()
 	var took stats.Hist
 	var means []float64
 	n := 0
 	m := startMeter(r.Servers[:1])
 	for n == 0 || time.Since(m.at) < dur {
 		if shape.Use == fresh || shape.Use == takeOver {
-			name[0] = r.newName()
+			name = r.newName()
 		}
 		sum, counted := time.Duration(0), 0
 		for _, c := range calls {
