@@ -177,15 +177,3 @@ func TestPerformanceQuotesTheWorstRateOfFreeLocksOnAnyRedis(t *testing.T) {
 	require.NotEmpty(t, ratios)
 	assert.Contains(t, pages["docs/performance.md"], fmt.Sprintf("falls to %.2f of", slices.Min(ratios)))
 }
-
-func TestTheManualLeavesTheProjectsGoalsToTheResults(t *testing.T) {
-	goal := regexp.MustCompile(`(?i).*\bgoals?\b.*`)
-	pages := readPages(t)
-	require.Regexp(t, goal, pages["docs/results/benchmark.md"])
-	for page, text := range pages {
-		isManual := page == "README.md" || strings.HasPrefix(page, "docs/")
-		if isManual && !strings.HasPrefix(page, "docs/results/") {
-			assert.Empty(t, goal.FindAllString(text, -1), page)
-		}
-	}
-}

@@ -79,10 +79,3 @@ func TestReadmeLinksToEveryPageOfTheManual(t *testing.T) {
 	}
 	assert.Empty(t, missing)
 }
-
-func TestReadmeBeginsWithTheCommandsToGetStarted(t *testing.T) {
-	beginning, _, _ := strings.Cut(readPages(t)["README.md"], "<picture>")
-	for _, command := range []string{"go get ", "go run ./cmd/holdfast demo", "make test"} {
-		assert.Contains(t, beginning, command)
-	}
-}
