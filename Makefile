@@ -24,7 +24,7 @@ mutate: ## of make release: break each promise; a test must notice. ARGS=quorum 
 newest: ## of make release: test with the newest release of each dependency
 	@bash .ci/newest.sh
 
-servers: ## of make release: test on two newer versions of Redis, and on Valkey. ARGS='-run TestContract'
+servers: ## of make release: test on the current Redis and on Valkey. ARGS='-run TestContract'
 	@bash .ci/servers.sh $(ARGS)
 
 pin: ## make the other public modules require the current main. ARGS=v0.4.0 for a tag or commit

@@ -10,14 +10,11 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 const (
 	currentRedis = "cache/holdfast/redis-server/bin/redis-server"
-	debianRedis  = ".servers/redis-server"
-	debianValkey = ".servers/valkey-server"
+	valkey       = "cache/holdfast/valkey-server/bin/valkey-server"
 )
 
 // goOnServer stands in for the go command. It logs the server under test, and fails on $FAILS. Without
@@ -36,11 +33,11 @@ type serversRun struct {
 	output string
 }
 
-// runServers runs the real servers.sh on a machine that has the given servers and no Debian archive.
+// runServers runs the real servers.sh on a machine that has the given servers.
 func runServers(t *testing.T, servers []string, env ...string) serversRun {
 	t.Helper()
 	files := fstest.MapFS{".ci/setup": {}, "tested": {}, "bin/go": {Data: []byte(goOnServer), Mode: 0o700}}
-	for _, name := range append([]string{"bin/apt-get"}, servers...) {
+	for _, name := range servers {
 		files[name] = &fstest.MapFile{Data: []byte("#!/bin/sh\n"), Mode: 0o700}
 	}
 	for _, name := range []string{".ci/servers.sh", ".ci/lib.sh"} {
@@ -60,15 +57,15 @@ func runServers(t *testing.T, servers []string, env ...string) serversRun {
 	return serversRun{passed: runErr == nil, tested: strings.Fields(string(tested)), output: string(output)}
 }
 
-func TestServersTestsTheCurrentRedisAndDebiansServers(t *testing.T) {
-	all := []string{currentRedis, debianRedis, debianValkey}
+func TestServersTestsTheCurrentRedisAndValkey(t *testing.T) {
+	all := []string{currentRedis, valkey}
 	run := runServers(t, all)
 	assert.True(t, run.passed, run.output)
 	assert.Equal(t, all, run.tested)
 }
 
 func TestServersNamesTheServerThatFailsAndTestsTheOthers(t *testing.T) {
-	all := []string{currentRedis, debianRedis, debianValkey}
+	all := []string{currentRedis, valkey}
 	for _, server := range all {
 		run := runServers(t, all, "FAILS="+server)
 		assert.False(t, run.passed, run.output)
@@ -78,17 +75,8 @@ func TestServersNamesTheServerThatFailsAndTestsTheOthers(t *testing.T) {
 }
 
 func TestServersGoesOnAfterAServerThatDoesNotStart(t *testing.T) {
-	run := runServers(t, []string{currentRedis, debianValkey})
+	run := runServers(t, []string{valkey})
 	assert.False(t, run.passed, run.output)
-	assert.Regexp(t, `failed on \S+/`+debianRedis+"\n", run.output)
-	assert.Equal(t, []string{currentRedis, debianValkey}, run.tested)
-}
-
-func TestServersWithoutDebianTestsTheCurrentRedisAndFailsOnlyInCI(t *testing.T) {
-	for ci, passes := range map[string]bool{"CI=true": true, proc.EnvStrict + "=1": false} {
-		run := runServers(t, []string{currentRedis}, ci)
-		assert.Equal(t, passes, run.passed, run.output)
-		assert.Contains(t, run.output, "NOT TESTED")
-		assert.Equal(t, []string{currentRedis}, run.tested)
-	}
+	assert.Regexp(t, `failed on \S+/`+currentRedis+"\n", run.output)
+	assert.Equal(t, []string{valkey}, run.tested)
 }

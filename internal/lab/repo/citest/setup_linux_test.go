@@ -53,3 +53,15 @@ func TestSetupRefusesANamedRedisThatTheTestsWouldNotFind(t *testing.T) {
 		assert.Equal(t, isFound, err == nil, "%s: %s", server, out)
 	}
 }
+
+func TestTheManualNamesTheVersionsThatSetupInstalls(t *testing.T) {
+	script, err := os.ReadFile("../../../../.ci/setup")
+	require.NoError(t, err)
+	manual, err := os.ReadFile("../../../../docs/stores/redis.md")
+	require.NoError(t, err)
+	for row, condaPackage := range map[string]string{"Redis": "redis-server", "Valkey": "valkey-server"} {
+		installed := regexp.MustCompile(condaPackage + `=([\d.]+)`).FindSubmatch(script)
+		require.NotNil(t, installed, condaPackage)
+		assert.Contains(t, regexp.MustCompile(`(?m)^\| `+row+` \|.*`).FindString(string(manual)), " "+string(installed[1])+".", row)
+	}
+}
