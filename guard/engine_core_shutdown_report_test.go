@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 func TestShutdownMentionsNoLockForWorkThatHasNone(t *testing.T) {
@@ -46,6 +47,7 @@ func callDuringOutage(t *testing.T, g *guard.Guard, store *faults, calls int) {
 
 // A Guard repeats 10,000 releases and drops the others. It used to report their names for the rest of its life.
 func TestShutdownReportsAnOutageOnlyWhileItsNamesMayBeTaken(t *testing.T) {
+	tier.SlowUnderRace(t)
 	for _, tc := range []struct {
 		calls int
 		after time.Duration

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // busyStore serves one acquisition or renewal at a time, in the order of arrival.
@@ -72,6 +73,7 @@ func (h *holdings) release() {
 }
 
 func TestAStorePastItsCapacityRefusesNewLocksAndKeepsHeldOnes(t *testing.T) {
+	tier.SlowUnderRace(t)
 	for _, perSecond := range []int{50, 200} {
 		t.Run(strconv.Itoa(perSecond), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 const (
@@ -247,6 +248,7 @@ func TestAPromptReleaseThatFailsIsRepeated(t *testing.T) {
 }
 
 func TestEvidenceAboutManyNamesIsBounded(t *testing.T) {
+	tier.SlowUnderRace(t)
 	inPartialOutage(t, false, func(t *testing.T, o partialOutage) {
 		const callers = 20
 		var all sync.WaitGroup

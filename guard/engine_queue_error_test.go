@@ -21,6 +21,7 @@ import (
 )
 
 func TestNoLongWaitOnAHealthyStoreEndsInAnOutage(t *testing.T) {
+	tier.SlowUnderRace(t)
 	for kind, choose := range map[string]func(dice) []guard.Option{
 		"exclusive": func(dice) []guard.Option { return nil },
 		"counted":   func(d dice) []guard.Option { return []guard.Option{guard.AtMost([]int{2, 2, 3, 10}[d.IntN(4)])} },

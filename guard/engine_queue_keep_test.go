@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // rising returns work that takes d and checks that its token is above all before.
@@ -31,6 +32,7 @@ func rising(t *testing.T, d time.Duration) func(context.Context) error {
 }
 
 func TestAKeptNameNeedsNoRequest(t *testing.T) {
+	tier.SlowUnderRace(t)
 	bubble(t, func(t *testing.T) {
 		store := newFaults()
 		a, b := newGuard(t, store, guard.Keep(time.Second)), newGuard(t, store.Store)

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/guard/redlock"
 	"github.com/holdfast-go/holdfast/internal/testenv/peak"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // These tests send seeded streams of calls to one lock. Those of engine_queue_overload_test.go follow a single call.
@@ -61,6 +62,7 @@ func redlockInMemory() guard.Store {
 }
 
 func TestAnOverloadedLockStaysUseful(t *testing.T) {
+	tier.SlowUnderRace(t)
 	const short = 30 * time.Second
 	for name, row := range map[string]struct {
 		load  peak.Load
@@ -192,6 +194,7 @@ func TestWorkThatAlwaysFailsAtItsDeadlineKeepsTheLockBusy(t *testing.T) {
 // Without the rule, an overloaded lock cancels a slow call early and so serves many quick ones. Leaving time for each
 // slow call would serve far fewer.
 func TestAFewSlowCallsDoNotCostTheQuickOnesTheirTurn(t *testing.T) {
+	tier.SlowUnderRace(t)
 	someHang := func(c *peak.Call, r *rand.Rand) {
 		c.Takes = 5 * time.Millisecond
 		if r.IntN(5) == 0 {
@@ -222,6 +225,7 @@ func TestManyCallsThatHangAreNotTakenForSlowWork(t *testing.T) {
 }
 
 func TestAnOverloadedSemaphoreStaysUseful(t *testing.T) {
+	tier.SlowUnderRace(t)
 	const permits = 5
 	for _, replicas := range []int{1, 3} {
 		load := peak.Load{Times: 5 * permits, Replicas: replicas, Lasts: 30 * time.Second, Options: []guard.Option{guard.AtMost(permits)}}
@@ -251,6 +255,7 @@ func TestHalfTheTimeoutAsWaitPreventsEveryCut(t *testing.T) {
 }
 
 func TestALockBelowItsCapacityFinishesAboutAsManyCallsAsWithoutTheRule(t *testing.T) {
+	tier.SlowUnderRace(t)
 	const long = 5 * time.Minute
 	for name, load := range map[string]peak.Load{
 		"steadily":                 {Times: 0.8, Lasts: long, Replicas: 1, Vary: exponentialWork},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -325,6 +326,7 @@ func TestTimeBehindAHolderOfItsOwnGuardDoesNotUseUpABackoff(t *testing.T) {
 }
 
 func TestACrowdBehindAHolderOfItsOwnGuardWakesUpRarely(t *testing.T) {
+	tier.SlowUnderRace(t)
 	bubble(t, func(t *testing.T) {
 		const waiters, seconds = 5000, 5
 		g := newGuard(t, memoryStore(t, true), guard.Backoff(threeTries.Attempts(1)), guard.Wait(time.Hour))

@@ -18,6 +18,7 @@ import (
 
 // Each call is made twice at the same time: in the crowd, and alone with a Guard and a store of its own.
 func TestEachCallOfACrowdGivesUpWhenItWouldAlone(t *testing.T) {
+	tier.SlowUnderRace(t)
 	compared := 0
 	for seed := range tier.Size(uint64(150)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -71,6 +72,7 @@ func playCrowd(t *testing.T, d dice) (compared int) {
 }
 
 func TestAnOutageBringsNoStormOfRequests(t *testing.T) {
+	tier.SlowUnderRace(t)
 	requests := func(t *testing.T, waiters int, arrivals time.Duration, options []guard.Option) (sent int32) {
 		t.Helper()
 		bubble(t, func(t *testing.T) {

@@ -15,9 +15,11 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 func TestAJobRunsOncePerPeriodInAFleet(t *testing.T) {
+	tier.SlowUnderRace(t)
 	random := seeded.New()
 	const period = time.Minute
 	bubble(t, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
@@ -55,6 +56,7 @@ func TestRequestsThatTakeNoLockHaveNoSpan(t *testing.T) {
 func ok(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }
 
 func TestTenThousandPathsAndPeersMakeAFewSeries(t *testing.T) {
+	tier.SlowUnderRace(t)
 	random := seeded.New()
 	tel := newTelemetry()
 	g, err := guard.New(memstore.New(), guard.Observe(tel))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // call is one call of RunDue by a new process, at that long after midnight.
@@ -186,6 +187,7 @@ func TestALateReplicaStillRunsADueTimeThatWasReplaced(t *testing.T) {
 }
 
 func TestAFrequentScheduleDoesNotPushADueTimeOverTheHorizon(t *testing.T) {
+	tier.SlowUnderRace(t)
 	inFleet(t, func(t *testing.T, f *fleet) {
 		f.call("1m", hourly)
 		f.run(job.Every(13*time.Second), succeed)

@@ -134,6 +134,7 @@ func (s *story) returnTo(record string, otherWriter bool) {
 }
 
 func TestNothingThatAReplicaHasReadIsLostWithAnyEarlierRecord(t *testing.T) {
+	tier.SlowUnderRace(t)
 	random := seeded.New()
 	for range tier.Size(4) {
 		seed := random.Uint64()

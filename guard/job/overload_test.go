@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/internal/testenv/peak"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 func overload() peak.Load {
@@ -20,6 +21,7 @@ func overload() peak.Load {
 }
 
 func TestAnOverloadedLockPassesOverNoRunOfAJob(t *testing.T) {
+	tier.SlowUnderRace(t)
 	result := overload().Play(t, func(ctx context.Context, n guard.Name, work func(context.Context) error) error {
 		return job.RunNow(ctx, n, func(ctx context.Context, _ time.Time) error { return work(ctx) })
 	})

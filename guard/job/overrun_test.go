@@ -9,10 +9,12 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // A standby must not sleep until the next due time, at which the one that waits would be missed.
 func TestAStandbyRunsTheDueTimeThatWaitedForADrainingReplica(t *testing.T) {
+	tier.SlowUnderRace(t)
 	minutely := job.Every(time.Minute)
 	for name, before := range map[string]job.Schedule{"same schedule": minutely, "changed schedule": cronIn(t, "1 * * * *", "UTC")} {
 		t.Run(name, func(t *testing.T) {

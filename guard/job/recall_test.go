@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -252,6 +253,7 @@ func TestAStandbyDoesNotGuessHowARunHasEnded(t *testing.T) {
 }
 
 func TestARunThatHasLeftTheHistoryIsNotWrittenBack(t *testing.T) {
+	tier.SlowUnderRace(t)
 	inVolatileFleet(t, func(t *testing.T, f *fleet, restart func()) {
 		f.run(hourly, takes(time.Minute))
 		f.at("1h")

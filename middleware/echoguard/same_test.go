@@ -141,6 +141,7 @@ func readable(body []byte) string {
 }
 
 func TestARequestThatMeetsNoFaultGetsTheSameAnswerAsWithoutHoldfast(t *testing.T) {
+	tier.SlowUnderRace(t)
 	onBoth(t, func(t *testing.T, v version) {
 		for protocol, http2 := range protocols {
 			for i, stack := range stacks {

@@ -19,6 +19,8 @@ import (
 	"github.com/gin-gonic/gin"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // stacks are orders of a router's middlewares. In each, "track" marks the position of Track.
@@ -151,6 +153,7 @@ func readable(body []byte) string {
 }
 
 func TestARequestThatMeetsNoFaultGetsTheSameAnswerAsWithoutHoldfast(t *testing.T) {
+	tier.SlowUnderRace(t)
 	for protocol, http2 := range protocols {
 		for _, stack := range stacks {
 			t.Run(protocol+"/"+stack, func(t *testing.T) {

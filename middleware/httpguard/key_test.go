@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
@@ -156,6 +157,7 @@ func TestAMisplacedLockFailsClosedAndIsLoggedOnce(t *testing.T) {
 // different locks, in the route's class, in one Cluster slot each. Percent-encoding makes no
 // difference: a router may have left it in.
 func TestRandomPathsNeitherCollideNorInject(t *testing.T) {
+	tier.SlowUnderRace(t)
 	l := newLocks(t)
 	h := byID(l)(http.HandlerFunc(ok)) // without a mux, which refuses some paths by itself
 	rnd := rand.New(rand.NewPCG(1, 2))

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 const ms = time.Millisecond
@@ -44,6 +45,7 @@ func TestABurstOfReleasesDoesNotCostAHeldLock(t *testing.T) {
 }
 
 func TestLongLeasesDoNotCrowdOutAShortOne(t *testing.T) {
+	tier.SlowUnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGuard(t, newServer(100, ms))
 		short := new(tally).take(t, g.Class("short", guard.TTL(3*time.Second)), 1, 1, 0)
@@ -62,6 +64,7 @@ func TestMixedTTLsWithinTheCapacityAreKept(t *testing.T) {
 }
 
 func TestAFullStoreSurvivesAStall(t *testing.T) {
+	tier.SlowUnderRace(t)
 	for _, stall := range []time.Duration{time.Second, 2 * time.Second, 3 * time.Second} {
 		t.Run(stall.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -120,6 +123,7 @@ func TestOneDistantShardIsNotOverload(t *testing.T) {
 }
 
 func TestSixteenGuardsOnOneStoreKeepTheirLocks(t *testing.T) {
+	tier.SlowUnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer(400, ms)
 		var all tally

@@ -1,6 +1,7 @@
 // Package timing has the tests of redlock.New over real servers. Leases of a second
 // and five servers for each test leave no room for other work: run it alone and
-// without the race detector.
+// without the race detector. Only TestContract and TestVerbs, which set their own
+// TTLs and wait long for a node, also run beside other work.
 package timing_test
 
 import (

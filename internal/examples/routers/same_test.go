@@ -24,6 +24,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // This file compares the answers of chi and net/http with and without holdfast. The modules for gin and echo have
@@ -173,6 +174,7 @@ func readable(body []byte) string {
 }
 
 func TestARequestThatMeetsNoFaultGetsTheSameAnswerAsWithoutHoldfast(t *testing.T) {
+	tier.SlowUnderRace(t)
 	for protocol, http2 := range map[string]bool{"HTTP/1.1": false, "HTTP/2": true} {
 		for _, s := range stacks {
 			t.Run(protocol+"/"+s.router+"/"+s.order, func(t *testing.T) { compareStack(t, s, http2) })

@@ -44,6 +44,22 @@ func TestTheEndOfTheOutputSaysWhyATestFailed(t *testing.T) {
 	assert.Equal(t, "--- FAIL: TestSum (0.00s)\n    sum_test.go:7: got 3, want 4\nFAIL\texample/sum\t0.1s\n", summary)
 }
 
+func TestAFailedRunEndsWithTheNamesOfItsFailedSteps(t *testing.T) {
+	dir := standInRepository(t)
+	useRealFiles(t, dir, "Makefile", ".ci/run", ".ci/test.sh")
+	require.NoError(t, os.Remove(dir+"/bin/make"))
+	for fails, want := range map[string]string{
+		"-parallel 8":     "^failed steps: test$",
+		"golangci-lint":   "^failed steps: lint$",
+		"-race":           "^failed steps: core frameworks$",
+		"standin in root": "^failed steps: test core$",
+		none:              `^make test and make check: 2 passed, 0 failed in \d+ s$`,
+	} {
+		out, _ := runWithStandIns(t, dir, fails, "bash", dir+"/.ci/run")
+		assert.Regexp(t, want, lastLine(out), out)
+	}
+}
+
 func TestMakeTestEndsWithTheNamesOfTheFailedTests(t *testing.T) {
 	files := fstest.MapFS{
 		"go.mod": {Data: []byte("module standin\n")},

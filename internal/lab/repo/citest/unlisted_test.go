@@ -18,7 +18,7 @@ const failingTest = "package p\n\nimport \"testing\"\n\nfunc TestFails(t *testin
 func scriptsOver(t *testing.T, files map[string]string) string {
 	t.Helper()
 	tree := fstest.MapFS{"go.mod": {Data: []byte("module standin\n")}, ".ci/setup": {}, "nested/go.mod": {Data: []byte("module nested\n")}}
-	for _, name := range []string{".ci/check.sh", ".ci/lib.sh", ".ci/test.sh"} {
+	for _, name := range []string{".ci/check.sh", ".ci/step.sh", ".ci/lib.sh", ".ci/test.sh"} {
 		script, err := os.ReadFile("../../../../" + name)
 		require.NoError(t, err)
 		tree[name] = &fstest.MapFile{Data: script}
