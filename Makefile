@@ -6,10 +6,10 @@ help: ## show this list
 	@printf '\nTimes are for a fresh clone on two cores, with the dependencies in the build cache.\nAfter a change to one of these, also run bash .ci/check.sh with its steps:\n\n'
 	@awk -F ' *[|] *' '/^#/ { on = /Further steps/ } on && $$3 ~ /`/ { gsub(/`/, ""); print "  " $$2 "\n      " $$3 }' CONTRIBUTING.md
 
-test: ## test the main module, in 3 minutes; installs redis-server where it is missing
+test: ## test the main module, in 2 minutes; installs redis-server where it is missing
 	@bash .ci/test.sh
 
-check: ## before a push, in 14 minutes: lint, API, race detector, contracts, the newest release
+check: ## before a push, in 8 minutes: lint, API, race detector, contracts, the newest release
 	@bash .ci/check.sh
 
 release: ## daily and before a release, in 110 minutes: every test in full, older releases, newest dependencies, mutants ...
