@@ -89,7 +89,15 @@ repo() { cd internal/lab && test_some './repo/... ./mutate ./stores/timing/netwo
 # machine, so the step timing runs them.
 redlock() { cd guard/redlock/timing && test_matching "$suites" -short -timeout 10m; }
 
-race() { cd "${1:?name a directory}" && list=$(packages -v "$timing") && test_race "$list" -timeout 1h; }
+race() {
+	cd "$1"
+	list=$(packages -v "$timing")
+	if [ -z "$list" ]; then
+		printf 'FAIL\t%s has no package for the race detector; those named timing run with timing:%s\n' "$1" "$1"
+		return 1
+	fi
+	test_race "$list" -timeout 1h
+}
 
 # One package at a time, with nothing else running and without the race detector:
 # that is what they bound.
@@ -135,6 +143,9 @@ zookeeper() {
 
 step=$1 started=$SECONDS
 echo "== $step"
-trap 'echo "== $step: $((SECONDS - started)) s"' EXIT
 IFS=: read -r name argument <<<"$step"
-"$name" "$argument"
+set +e # In a condition, bash would go on after a command of the step that failed.
+(set -e; "$name" "$argument")
+status=$?
+echo "== $step: $((SECONDS - started)) s"
+exit $status

@@ -88,3 +88,17 @@ func TestMakeTestEndsWithTheNamesOfTheFailedTests(t *testing.T) {
 	assert.NotContains(t, strings.ToLower(summary), "passes")
 	assert.NotContains(t, summary, "goroutine")
 }
+
+const raceReport = `WARNING: DATA RACE
+Write at 0x00c000012345 by goroutine 8:
+  example.(*Sum).Add()
+      /src/sum.go:8 +0x44
+`
+
+func TestTheEndOfTheOutputSaysWhereADataRaceIs(t *testing.T) {
+	dir := standInRepository(t)
+	useRealFiles(t, dir, ".ci/run")
+	require.NoError(t, os.WriteFile(dir+"/bin/make", []byte("#!/bin/sh\necho '"+raceReport+"'\nexit 2\n"), 0o700))
+	out, _ := runWithStandIns(t, dir, "no call, because make fails by itself", "bash", dir+"/.ci/run")
+	assert.Regexp(t, `(?s)=== failures\n.*sum\.go:8`, out)
+}

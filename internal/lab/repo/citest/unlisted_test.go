@@ -70,3 +70,11 @@ func TestTheRootOfTheLabHasNoCode(t *testing.T) {
 	require.NoError(t, err)
 	assert.Empty(t, files)
 }
+
+// The step leaves out the packages named timing, so here it has nothing to test.
+func TestARaceStepThatTestsNoPackageFails(t *testing.T) {
+	dir := scriptsOver(t, map[string]string{"timing/a_test.go": failingTest})
+	out, err := exec.CommandContext(t.Context(), "bash", dir+"/.ci/check.sh", "race:timing").CombinedOutput()
+	require.Error(t, err, "%s", out)
+	assert.Contains(t, string(out), "run with timing:timing")
+}
