@@ -83,6 +83,22 @@ func TestAnOutcomeWhoseSaveLostItsAnswerIsReportedOnce(t *testing.T) {
 	}
 }
 
+func TestALastAttemptThatIsRecordedAfterAnOutageIsReportedThen(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		m := f.run(hourly, takes(10*time.Minute), job.MaxInterruptions(1))
+		f.at("1h1m")
+		m.cut.Store(true)
+		f.at("1h20m")
+		assert.Empty(t, f.attempts(guard.JobAbandoned))
+		m.cut.Store(false)
+		f.at("1h21m")
+		assert.Equal(t, []string{"01:00 1"}, f.attempts(guard.JobAbandoned))
+		assert.WithinDuration(t, f.start.Add(61*time.Minute), f.status().Runs[0].Ended, time.Minute, "it ended with its lease")
+		f.at("2h30m")
+		assert.Len(t, f.attempts(guard.JobAbandoned), 1)
+	})
+}
+
 func TestMissedDueTimesWhoseSaveLostItsAnswerAreReportedOnce(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		m := f.run(hourly, succeed)

@@ -56,3 +56,38 @@ func TestTheJudgeFindsWrongBooks(t *testing.T) {
 		})
 	}
 }
+
+func TestTheJudgeExcusesAMissingAlertOnlyIfItsProcessEndedSoonAfterRecording(t *testing.T) {
+	ended := time.Date(2000, 1, 1, 1, 0, 0, 0, time.UTC)
+	own := job.Attempt{State: job.Dead, Number: 3, Holder: "a1", Ended: ended, Error: "4 accounts were not invoiced"}
+	takenOver := own
+	takenOver.Error = "the process died or lost its lock"
+	atTheEnd := period{ended.Add(-time.Second), ended.Add(time.Second)}
+	aMinuteLater := period{ended.Add(59 * time.Second), ended.Add(61 * time.Second)}
+
+	for name, c := range map[string]struct {
+		attempt job.Attempt
+		delay   time.Duration // until the history shows the attempt
+		blind   map[string]period
+		excused bool
+	}{
+		"the holder ends at once":                     {own, 0, map[string]period{"a1": atTheEnd}, true},
+		"the holder ends long after recording":        {own, 0, map[string]period{"a1": aMinuteLater}, false},
+		"the holder records after an outage and ends": {own, time.Minute, map[string]period{"a1": aMinuteLater}, true},
+		"another process ends at once":                {own, 0, map[string]period{"b2": atTheEnd}, false},
+		"another process ends after an outage":        {own, time.Minute, map[string]period{"b2": aMinuteLater}, false},
+		"a process takes over and ends":               {takenOver, 0, map[string]period{"b2": atTheEnd}, true},
+		"a process takes over and ends much later":    {takenOver, 0, map[string]period{"b2": aMinuteLater}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ev := &evidence{
+				appeared: map[job.Attempt]time.Time{c.attempt: ended.Add(c.delay)},
+				blind:    c.blind,
+				inUse:    []schedule{{period: period{until: ended.Add(time.Hour)}}},
+			}
+			var f findings
+			ev.judgeAlerts(&f, []job.Attempt{c.attempt})
+			assert.Equal(t, c.excused, len(f) == 0, "%q", f)
+		})
+	}
+}

@@ -17,8 +17,9 @@ type evidence struct {
 	answers map[entry][]answer
 
 	history  []job.Attempt             // the entries of the job's history that have ended
+	appeared map[job.Attempt]time.Time // when the history first showed each of them
 	counters map[string]map[string]int // from the last scrape of each process
-	blind    []period                  // What a process began to record in these has not been scraped.
+	blind    map[string]period         // What a process that has ended recorded in this time may not have been scraped.
 	exits    []string                  // of processes that nobody had asked to stop
 	every    map[string]time.Duration  // the job's interval in each process
 	inUse    []schedule
@@ -161,8 +162,7 @@ func (ev *evidence) recordedFrom(s, old schedule) time.Time {
 func (ev *evidence) judgeAlerts(f *findings, unbilled []job.Attempt) {
 	need := map[string][]string{}
 	for _, a := range unbilled {
-		unscraped := slices.ContainsFunc(ev.blind, func(p period) bool { return !a.Ended.Before(p.from) && !a.Ended.After(p.until) })
-		if counter := alerting[a.State]; counter != "" && a.Ended.Before(ev.inUse[len(ev.inUse)-1].until) && !unscraped {
+		if counter := alerting[a.State]; counter != "" && a.Ended.Before(ev.inUse[len(ev.inUse)-1].until) && !ev.mayBeUnscraped(a) {
 			need[counter] = append(need[counter], slices.Repeat([]string{dueRef(a.Due) + " at " + dueRef(a.Ended)}, max(a.Missed, 1))...)
 		}
 	}
@@ -175,4 +175,24 @@ func (ev *evidence) judgeAlerts(f *findings, unbilled []job.Attempt) {
 			f.add("no alert: %s is %d for these due times: %s", counter, sum, strings.Join(dues, ", "))
 		}
 	}
+}
+
+// mayBeUnscraped reports whether the process that recorded a may have done so shortly before it ended.
+// An outage can delay the recording until long after the end of the attempt.
+func (ev *evidence) mayBeUnscraped(a job.Attempt) bool {
+	recording := period{a.Ended, ev.appeared[a]}
+	for process, blind := range ev.blind {
+		mayHaveRecorded := process == a.Holder || !isOwnOutcome(a)
+		if mayHaveRecorded && blind.overlaps(recording) {
+			return true
+		}
+	}
+	return false
+}
+
+// isOwnOutcome reports whether the holder of a has recorded it. A replica that takes over has no
+// error of the job's function to record, and says what became of the process instead.
+func isOwnOutcome(a job.Attempt) bool {
+	hasReturned := a.State == job.Failed || a.State == job.Dead
+	return hasReturned && !strings.HasPrefix(a.Error, "the process ")
 }

@@ -83,7 +83,7 @@ func (p *play) monitor(ctx context.Context, of *process) {
 		return err == nil
 	}
 	scraped := time.Now()
-	defer p.note(func(ev *evidence) { ev.blind = append(ev.blind, period{scraped.Add(-p.ttl), time.Now()}) })
+	defer p.note(func(ev *evidence) { ev.blind[of.Name] = period{scraped.Add(-p.ttl), time.Now()} })
 	for sleep(ctx, p.ttl/2) == nil {
 		var counters map[string]int
 		if asked := time.Now(); get("/metrics", &counters) {
@@ -96,6 +96,7 @@ func (p *play) monitor(ctx context.Context, of *process) {
 				for _, a := range info.Runs {
 					if a.State != job.Running && !a.Ended.IsZero() && !slices.Contains(ev.history, a) {
 						ev.history = append(ev.history, a)
+						ev.appeared[a] = time.Now()
 						p.events = append(p.events, fmt.Sprintf("%s   the history has %s %s, attempt %d by %q, missed %d %s",
 							clock(a.Ended), clock(a.Due), a.State, a.Number, a.Holder, a.Missed, a.Error))
 					}

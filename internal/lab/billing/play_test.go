@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+
+	"github.com/holdfast-go/holdfast/guard/job"
 )
 
 const replicas = 3
@@ -76,7 +78,13 @@ func clock(t time.Time) string { return t.UTC().Format("15:04:05.000") }
 
 // run has events happen for the given time, and returns what the judge finds afterwards.
 func (p *play) run(seed uint64, length time.Duration) findings {
-	p.evidence = evidence{answers: map[entry][]answer{}, counters: map[string]map[string]int{}, every: map[string]time.Duration{}}
+	p.evidence = evidence{
+		answers:  map[entry][]answer{},
+		appeared: map[job.Attempt]time.Time{},
+		counters: map[string]map[string]int{},
+		blind:    map[string]period{},
+		every:    map[string]time.Duration{},
+	}
 	for i := range replicas {
 		p.turn[i] = make(chan struct{}, 1)
 		p.launch(i, p.ttl)
