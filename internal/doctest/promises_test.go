@@ -82,6 +82,7 @@ var promises = map[string][]string{
 		"guard/zkstore TestBackendOnAnEnsemble",
 		"guard/zkstore TestALockOutlastsACrash",
 		"guard/zkstore TestALockOutlastsTheLeader",
+		"guard/zkstore TestALockOutlastsErasingAMemberOfTheEnsemble",
 		"guard/zkstore TestALeaderWithoutAMajorityAnswersNoRead",
 		"guard/casstore TestAClockWithinTheSkewEndsNoLeaseEarly",
 	},

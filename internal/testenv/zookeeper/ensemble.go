@@ -15,6 +15,13 @@ const (
 	settleLimit = 2 * time.Minute // It is ample for an election on a busy machine.
 )
 
+// syncBySnapshot makes the leader send all its data to a member that joins. By default it sends only the missing
+// transactions. If that fails twice in a row while clients write, a member of version 3.8.0 can apply old
+// transactions after newer ones, and then serves outdated nodes.
+//
+// Source: syncWithLeader in Learner.java, which the fix for ZOOKEEPER-4394 changed in 3.9.3.
+const syncBySnapshot = "-Dzookeeper.forceSnapshotSync=true"
+
 // Ensemble is the three members of an ensemble.
 type Ensemble []*proc.Server
 
@@ -24,7 +31,7 @@ func UseEnsemble(t testing.TB) Ensemble {
 	settings := peers(t)
 	specs := make([]proc.Spec, members)
 	for i := range specs {
-		specs[i] = member(i+1, settings)
+		specs[i] = withProperty(member(i+1, settings), syncBySnapshot)
 	}
 	servers, err := proc.StartAll(specs...)
 	proc.Check(t, err)
@@ -39,13 +46,18 @@ func UseEnsemble(t testing.TB) Ensemble {
 // UseReadOnly starts one member of an ensemble, and returns once that has given up on the others and is read-only.
 func UseReadOnly(t testing.TB) *proc.Server {
 	t.Helper()
-	spec := member(1, peers(t))
-	args := spec.Args
-	spec.Args = func(dir string, port int) []string {
-		return append([]string{"-Dreadonlymode.enabled=true"}, args(dir, port)...)
-	}
+	spec := withProperty(member(1, peers(t)), "-Dreadonlymode.enabled=true")
 	spec.Ready = "Read-only server started"
 	return proc.Use(t, spec)
+}
+
+// withProperty adds the option for a system property to the arguments of the Java runtime.
+func withProperty(spec proc.Spec, option string) proc.Spec {
+	args := spec.Args
+	spec.Args = func(dir string, port int) []string {
+		return append([]string{option}, args(dir, port)...)
+	}
+	return spec
 }
 
 // peers returns the lines of zoo.cfg that name the members.
