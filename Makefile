@@ -12,7 +12,7 @@ test: ## test the main module, in 2 minutes; installs redis-server where it is m
 check: ## before a push, in 8 minutes: lint, API, race detector, contracts, the newest release
 	@bash .ci/check.sh
 
-release: ## daily and before a release, in 110 minutes: every test in full, older releases, newest dependencies, mutants ...
+release: ## daily and before a release, in 130 minutes: every test in full, older releases, newest dependencies, mutants ...
 	@bash .ci/check.sh release
 
 lint: ## gofmt, go mod tidy, golangci-lint, and go vet for other platforms
