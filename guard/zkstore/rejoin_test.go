@@ -93,7 +93,7 @@ func transactionLog(t require.TestingT, member *proc.Server) (file string, conte
 // repeatTransaction appends a copy of the first transaction that contains text to the log of a stopped member.
 // After a header, each record has a checksum, a length, the transaction and a closing byte. Zeros follow the last.
 //
-// Source: the class comment of FileTxnLog.java
+// The class comment of FileTxnLog.java describes this format.
 func repeatTransaction(t *testing.T, member *proc.Server, text string) {
 	const headerSize, checksumSize, lengthSize, closingSize = 16, 8, 4, 1
 	file, content := transactionLog(t, member)
