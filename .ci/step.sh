@@ -135,7 +135,7 @@ lottery() {
 zookeeper() {
 	local play=(go run -C internal/lab ./faults lottery -seed "${HOLDFAST_TEST_SEED:-1}" -memory 0 -redis 0 -postgres 0 -etcd 0 -mysql 0 -mariadb 0 -kubernetes 0) status=0
 	go test -C guard/zkstore -count=1 -timeout 30m -run 'Ensemble|Leader' -ensemble || status=1
-	# With 100 callers a turn is slow, and a stable median needs at least 150 of them.
+	# A stable median needs at least 150 iterations, and with 100 callers those take most of 40 s.
 	go test -C guard/zkstore -run '^$' -bench . -benchtime 40s || status=1
 	"${play[@]}" -zookeeper 200 -logs || status=1
 	"${play[@]}" -zookeeper 40 -control || status=1
