@@ -84,7 +84,7 @@ func parse(args []string) (*config, error) {
 		"(default all on the current Redis and w1 and w2 on Debian's; both with -against)")
 	f.StringVar(&c.out, "out", "", "folder for benchmark.md and benchmark.svg (default ../../docs/results if all is run, otherwise nothing is written)")
 	f.StringVar(&c.profile, "profile", "", "file for a CPU profile of this process on the first Redis: not of servers, and not of w4 and w5")
-	f.StringVar(&c.against, "against", "", "commit to compare holdfast with, in w1 to w5, w9 and w12: about seven minutes on each Redis")
+	f.StringVar(&c.against, "against", "", "commit to compare holdfast with, in w1 to w5, w9, w12 and w15: about seven minutes on each Redis")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}

@@ -148,6 +148,10 @@ func smoke(t *testing.T, names []string) []work.Result {
 		{Name: "w12", Do: work.W12, Load: load(work.Shape{Arrivals: 200, Replicas: 2, One: true, Hold: time.Millisecond, RTT: time.Millisecond})},
 		{Name: "w13", Do: work.W13, Load: load(work.Shape{Goroutines: 2, Replicas: 2, Nodes: 3, One: true, RTT: time.Millisecond})},
 		{Name: "w14", Do: work.W14, Load: load(work.Shape{Arrivals: 20, Replicas: 2, One: true, Hold: time.Millisecond, Deadline: 10 * time.Second, Dur: time.Second})},
+		{Name: "w15", Do: work.W15, Load: load(
+			work.Shape{Route: work.LockedRoute, Goroutines: 2, RTT: time.Millisecond},
+			work.Shape{Route: work.IdempotentRoute, Goroutines: 2, Only: []string{"bare", "setnx", "holdfast"}},
+		)},
 	}, nil)
 	if err != nil {
 		t.Fatal(err)

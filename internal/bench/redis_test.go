@@ -67,7 +67,7 @@ func TestTheSecondServerRepeatsOnlyFreeLocksUnlessBothAreAskedFor(t *testing.T) 
 		"-quick":                   "w1×7 w2×7 ",
 		"-quick -reps 9":           "w1×9 w2×9 ",
 		"-w w3":                    "",
-		"-redis both -reps 2":      "w1×2 w2×2 w3×2 w4×2 w5×2 w6×2 w9×2 w12×2 w13×2 w14×2 ",
+		"-redis both -reps 2":      "w1×2 w2×2 w3×2 w4×2 w5×2 w6×2 w9×2 w12×2 w13×2 w14×2 w15×2 ",
 		"-redis both -w w7,w8,w10": "",
 	} {
 		c, err := parse(strings.Fields(args))

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"go.opentelemetry.io/otel/metric"
+	"go.opentelemetry.io/otel/trace"
 )
 
 // Env is what a contestant is opened with.
@@ -17,6 +20,10 @@ type Env struct {
 	MySQL    string   // DSN of a database, in W10
 	Etcd     string   // URL of a node, in W8
 	TTL      time.Duration
+
+	// These two are set in W15 only.
+	Tracers trace.TracerProvider
+	Meters  metric.MeterProvider
 }
 
 // Contestant is one lock in one configuration.
@@ -87,7 +94,7 @@ var ErrLost = errors.New("contest: the lock is lost")
 // All returns the contestants in the order of the tables.
 func All() []Contestant {
 	var all []Contestant
-	all = append(all, floor(), autopipeline())
+	all = append(all, bare(), floor(), autopipeline(), setnx())
 	all = append(all, redislocks()...)
 	all = append(all, redsyncs()...)
 	all = append(all, rueidislocks()...)

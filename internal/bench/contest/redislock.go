@@ -20,7 +20,7 @@ func redislocks() []Contestant {
 		}
 	}
 	return []Contestant{
-		one("redislock", "w1 w2 w3 w4 w5 w14", "polls every 100 ms, as in its README; by default it does not wait", 100*time.Millisecond),
+		one("redislock", "w1 w2 w3 w4 w5 w14 w15", "polls every 100 ms, as in its README; by default it does not wait", 100*time.Millisecond),
 		one("redislock-1ms", "w3 w4", "tuned: polls every 1 ms", time.Millisecond),
 	}
 }

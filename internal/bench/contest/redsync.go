@@ -16,9 +16,9 @@ import (
 func redsyncs() []Contestant {
 	fast := []redsync.Option{redsync.WithRetryDelay(time.Millisecond), redsync.WithTries(1 << 30)}
 	return []Contestant{
-		redsyncOf("redsync", "w1 w2 w3 w4 w5 w14", "defaults: polls after 50 to 250 ms", 1, goRedisPool),
+		redsyncOf("redsync", "w1 w2 w3 w4 w5 w14 w15", "defaults: polls after 50 to 250 ms", 1, goRedisPool),
 		redsyncOf("redsync-1ms", "w3 w4", "tuned: polls every 1 ms", 1, goRedisPool, fast...),
-		redsyncOf("redsync-rueidis", "w1 w2 w3 w4", "tuned: on rueidis instead of go-redis, polls every 1 ms", 1, rueidisPool, fast...),
+		redsyncOf("redsync-rueidis", "w1 w2 w3 w4 w15", "tuned: on rueidis instead of go-redis, polls every 1 ms", 1, rueidisPool, fast...),
 		redsyncOf("redsync-3", "w13", "defaults, on three servers", 3, goRedisPool),
 		redsyncOf("redsync-3-1ms", "w13", "tuned: polls every 1 ms, on three servers", 3, goRedisPool, fast...),
 		redsyncOf("redsync-5", "w6", "defaults, on five servers", 5, goRedisPool),

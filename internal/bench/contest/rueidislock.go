@@ -12,8 +12,8 @@ import (
 
 func rueidislocks() []Contestant {
 	return []Contestant{
-		rueidislockOf("rueidislock", "w1 w2 w3 w4 w5 w14", "defaults: 2 of 3 keys, woken by client-side caching", 1, rueidislock.LockerOption{}),
-		rueidislockOf("rueidislock-1key", "w1 w2 w3 w4 w5 w14", "tuned: 1 key, NoLoopTracking", 1,
+		rueidislockOf("rueidislock", "w1 w2 w3 w4 w5 w14 w15", "defaults: 2 of 3 keys, woken by client-side caching", 1, rueidislock.LockerOption{}),
+		rueidislockOf("rueidislock-1key", "w1 w2 w3 w4 w5 w14 w15", "tuned: 1 key, NoLoopTracking", 1,
 			rueidislock.LockerOption{KeyMajority: 1, NoLoopTracking: true}),
 		rueidislockOf("rueidislock-poll", "w2 w3 w4", "tuned: 1 key, no client-side caching, polls every 1 ms", 1,
 			rueidislock.LockerOption{KeyMajority: 1, TryNextAfter: time.Millisecond, ClientOption: rueidis.ClientOption{DisableCache: true}}),

@@ -26,6 +26,7 @@ var compared = []table{
 	{workload: "w9", columns: []string{"µs/lock", "commands/lock"}},
 	{workload: "w11", columns: []string{"acquisitions/s", "statements/acq"}},
 	{workload: "w12", columns: []string{"p50 ms", "p99 ms", "pairs/s"}},
+	{workload: "w15", columns: []string{"p50 ms", "client CPU µs", "allocs/request"}},
 }
 
 // losses are the numbers of W5 that Compare shows for the worst repetition.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/holdfast-go/holdfast/internal/bench/stats"
+	"github.com/holdfast-go/holdfast/internal/bench/work"
 )
 
 // bestPeer stands for the other lock library with the highest rate, or the shortest time, in a shape.
@@ -21,6 +22,8 @@ func peerBars() []bar {
 	}
 	handOver := series{"w4", p4x1 + ", held 1ms", "holdfast", "hand-over p50 µs"}
 	quorum := series{"w6", healthy, "holdfast-quorum", "pair p50 µs"}
+	routeTime := series{"w15", work.LockedRoute + ", 1 caller" + far, "holdfast", "p50 ms"}
+	routeCPU := series{"w15", work.LockedRoute + ", 4 callers", "holdfast", "client CPU µs"}
 	return []bar{
 		atMost("One caller, µs, × redislock", one("µs/pair"), 1.10).than(by(one("µs/pair"), "redislock")),
 		atMost("Allocations per lock", one("allocs/pair"), 16),
@@ -35,6 +38,8 @@ func peerBars() []bar {
 		acrossALink("2,000 arrivals a second over a 2 ms link", arrivals, "p50 ms", 1),
 		acrossALink("8 callers over a 2 ms link", g8, "pairs/s", 1),
 		acrossALink("64 callers over a 2 ms link", g64, "pairs/s", 1.2),
+		atMost("A locked route over a 2 ms link, p50 ms, × redislock", routeTime, 1.05).than(by(routeTime, "redislock")),
+		atMost("A locked route, client CPU µs, × redislock", routeCPU, 1.2).than(by(routeCPU, "redislock")),
 		atMost("4 processes, 1 ms of work, hand-over p50 µs, × rueidislock", handOver, 1).than(by(handOver, "rueidislock")),
 		atLeast("4 processes, 1 ms of work, Jain", series{"w4", handOver.shape, "holdfast", "Jain"}, 0.99),
 		overloaded("A lock at", 2, 1),

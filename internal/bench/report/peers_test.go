@@ -66,6 +66,8 @@ func TestALoadHasOneGoalThatEndsAtItsBound(t *testing.T) {
 		{names("64"), 1.4, 1.39},
 		{names("256"), 1.2, 1.19},
 		{load{"w5", "10000 leases", "heap+stack B/lease", ""}, 1200, 1201},
+		{load{"w15", "a locked route, 1 caller, round trip 2ms", "p50 ms", "redislock"}, 1.05, 1.06},
+		{load{"w15", "a locked route, 4 callers", "client CPU µs", "redislock"}, 1.2, 1.21},
 	} {
 		for want, v := range map[string]float64{"met": tc.met, "missed": tc.missed} {
 			got := verdicts(&report.Page{Current: true, Results: tc.load.results(v)})
@@ -134,6 +136,22 @@ func TestThePageLeadsWithTheComparisonAndShowsEachGoalOnce(t *testing.T) {
 	}
 	if strings.Contains(rest, "Allocations per lock") {
 		t.Errorf("a row of the comparison is repeated in\n%s", rest)
+	}
+}
+
+func TestEachRouteIsComparedWithItsOwnPeer(t *testing.T) {
+	page := report.Page{Results: slices.Concat(
+		load{"w15", "a locked route", "p50 ms", "redislock"}.results(1.5),
+		load{"w15", "an idempotent route", "p50 ms", "setnx"}.results(3),
+	)}
+	locked, idempotent, _ := strings.Cut(page.Markdown("x.svg"), "An idempotent route")
+	for _, tc := range []struct{ table, want string }{
+		{locked, "| p50 ms | × redislock |"}, {locked, "| holdfast | 1500 | 1.50 |"},
+		{idempotent, "| p50 ms | × setnx |"}, {idempotent, "| holdfast | 3000 | 3.00 |"},
+	} {
+		if !strings.Contains(tc.table, tc.want) {
+			t.Errorf("no %q in\n%s", tc.want, tc.table)
+		}
 	}
 }
 

@@ -8,7 +8,8 @@ import (
 	"github.com/holdfast-go/holdfast/internal/bench/work"
 )
 
-// table is how a workload is shown: the first column is the one that is compared.
+// table is how a workload is shown: the first column is the one that is compared. If its shapes have different
+// contestants, base names one for each, separated by spaces.
 type table struct {
 	workload, title, base string
 	columns               []string
@@ -49,6 +50,9 @@ var tables = []table{
 		"p99 ms", "p50 ms", "max ms", "pairs/s", "commands/pair", "client CPU µs", "two holders",
 	}},
 	{"w14", "W14: an overloaded lock", "redsync", []string{"finished/s", "useful %", "cancelled", "p50 ms", "two holders", "errors"}},
+	{"w15", "W15: a whole HTTP request with sampled spans", "redislock setnx", []string{
+		"p50 ms", "p99 ms", "requests/s", "round trips", "client CPU µs", "server CPU µs", "allocs/request", "B/request",
+	}},
 }
 
 func (p *Page) table(t table) string {
@@ -67,6 +71,7 @@ func (p *Page) table(t table) string {
 
 func (p *Page) shapeTable(t table, shape string) string {
 	var b strings.Builder
+	t.base = p.baseIn(t, shape)
 	caption := strings.ToUpper(shape[:1]) + shape[1:]
 	if work.OnRedis(t.workload) {
 		caption += ", on " + p.Redis
@@ -78,6 +83,17 @@ func (p *Page) shapeTable(t table, shape string) string {
 	}
 	b.WriteString(p.failures(t.workload, shape))
 	return b.String()
+}
+
+// baseIn returns the base of t that takes part in shape, or the first if none does.
+func (p *Page) baseIn(t table, shape string) string {
+	bases, measured := strings.Fields(t.base), p.contestants(t.workload, shape)
+	for _, base := range bases {
+		if slices.Contains(measured, base) {
+			return base
+		}
+	}
+	return bases[0]
 }
 
 func (p *Page) row(t table, shape, contestant string) string {

@@ -22,12 +22,14 @@ const legend = `
   or with the shortest time where times are compared.
 - **floor** is a minimal lock made of bare go-redis commands, without fencing tokens. **autopipeline** sends the same commands through
   go-redis's automatic pipelining.
+- In W15, holdfast is ` + "`httpguard.New` or `httpguard.Idempotent`" + `, and each other library is inside a hand-written middleware. **setnx** is
+  the usual middleware for idempotency keys. **bare** has no middleware, so it shows the cost that all rows share.
 - **holdfast** runs with default options. A suffix names an option or another store, as in holdfast-keep and holdfast-etcd;
   holdfast-quorum is Redlock. [Contestants](#contestants) describes every variant.
 - **Hand-over** is the time from just before a release until the next holder has the lock. **Crossings** are hand-overs between processes.
 - **Jain** is Jain's fairness index: 1 means that all contenders got the lock equally often, and 1/n that one of n got it every time.
 - **p50** and **p99** are the median and the 99th percentile. In W4, **4×8** means four processes of eight goroutines each.
-- **W1** to **W14** are the [workloads](` + readme + `#workloads). Each one that was run has a section below.
+- **W1** to **W15** are the [workloads](` + readme + `#workloads). Each one that was run has a section below.
 - A goal is **met** or **missed**. It is **not measured** if the run has no figure for it, and **not judged** if the figure comes from
   another Redis version than the one that the goals are set for.
 

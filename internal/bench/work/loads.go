@@ -105,6 +105,24 @@ func overloadedLock() Workload {
 	return Workload{"w14", W14, Load{Reps: 3, Dur: time.Minute, Shapes: shapes}}
 }
 
+// wholeRequests is W15. The link shows the time of a request, and four callers on loopback show its CPU time.
+// All libraries take part where the README has a row.
+func wholeRequests() Workload {
+	var (
+		libraries = []string{"bare", "redislock", "redsync", "redsync-rueidis", "rueidislock", "rueidislock-1key", "holdfast"}
+		locks     = []string{"bare", "redislock", "holdfast"}
+		keys      = []string{"bare", "setnx", "holdfast"}
+	)
+	return Workload{"w15", W15, Load{Reps: 9, Dur: 200 * ms, Shapes: []Shape{
+		{Route: LockedRoute, Goroutines: 1, RTT: 2 * ms, Only: libraries},
+		{Route: LockedRoute, Goroutines: 4, Reps: 21, Only: libraries},
+		{Route: LockedRoute, Goroutines: 40, Only: locks},
+		{Route: IdempotentRoute, Goroutines: 1, RTT: 2 * ms, Only: keys},
+		{Route: IdempotentRoute, Goroutines: 4, Only: keys},
+		{Route: IdempotentRoute, Goroutines: 40, Only: keys},
+	}}}
+}
+
 // The ratios of W1 and W2 vary by about 0.1 on two cores, so even a quick run takes the median of 21
 // repetitions. One goroutine is the load of W1, and has no goal in W2.
 func oneCaller() Workload { return Workload{"w1", W1, Load{Reps: 21, Dur: 100 * ms}} }
@@ -139,6 +157,7 @@ func Full() []Workload {
 		acrossALink(21, 3),
 		contendedRedlock(5),
 		overloadedLock(),
+		wholeRequests(),
 	}
 }
 
@@ -175,6 +194,7 @@ func Quick() []Workload {
 		acrossALink(9, 3),
 		contendedRedlock(3),
 		overloadedLock(),
+		wholeRequests(),
 	}
 }
 
@@ -195,5 +215,6 @@ func Turns() []Workload {
 		}}},
 		{"w11", W11, Load{Reps: 7, Dur: 2 * time.Second, Shapes: mysqlProcesses[:2]}},
 		acrossALink(15, 3),
+		wholeRequests(),
 	}
 }

@@ -55,8 +55,10 @@ type Shape struct {
 	Nodes  int  // W13 uses this many servers.
 	Frozen bool // The last of them is frozen.
 
+	Route string // W15 sends its requests to this route.
+
 	Use   string        // of names by one goroutine, in W9
-	RTT   time.Duration // that the network adds, in W9, W12 and W13
+	RTT   time.Duration // that the network adds, in W9, W12, W13 and W15
 	One   bool          // all want the same lock, where they could have one each
 	Hold  time.Duration // how long the lock is held
 	Stall time.Duration // for which the server is frozen, in W5
@@ -84,6 +86,9 @@ func (s Shape) String() string {
 	}
 	if s.Use != "" {
 		text = s.Use
+	}
+	if s.Route != "" {
+		text = s.Route + ", " + count(s.Goroutines, "caller")
 	}
 	if s.Arrivals > 0 {
 		text = count(s.Arrivals, "arrival") + " a second"
