@@ -20,6 +20,7 @@ import (
 
 	"github.com/redis/go-redis/v9/logging"
 
+	"github.com/holdfast-go/holdfast/internal/bench/against"
 	"github.com/holdfast-go/holdfast/internal/bench/contest"
 	"github.com/holdfast-go/holdfast/internal/bench/place"
 	"github.com/holdfast-go/holdfast/internal/bench/report"
@@ -72,7 +73,7 @@ func parse(args []string) (*config, error) {
 	c := &config{args: args}
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	w := f.String("w", "", "workloads, such as w1,w3 (default all)")
-	names := f.String("c", "", "contestants (default all); ratios need floor, or redsync-5 in w6")
+	names := f.String("c", "", "contestants (default all); ratios need the one that a table names after ×, usually floor")
 	f.BoolVar(&c.quick, "quick", false, "fewer shapes and shorter, except in w1 and w2: about 22 minutes")
 	f.BoolVar(&c.together, "together", true, "servers and clients share all CPUs")
 	apart := f.Bool("apart", false, "servers and clients get half of the CPUs each; overrides -together")
@@ -107,6 +108,9 @@ func parse(args []string) (*config, error) {
 		if c.quick {
 			c.ttl = work.QuickTTL
 		}
+	}
+	if against.Commit() != "" { // The parent has checked the names, and an older commit may lack some.
+		return c, nil
 	}
 	for _, name := range c.contestants {
 		if _, ok := contest.Find(name); !ok {
