@@ -81,6 +81,7 @@ func TestTheReadmeQuotesTheBenchmark(t *testing.T) {
 	}{
 		{"**Across a link of 2 ms**", []speedRow{
 			{workload: "W12", shape: "1 goroutine, round trip 2ms,", column: "p50 ms"},
+			{workload: "W15", shape: "A locked route, 1 caller, round trip 2ms,", column: "p50 ms"},
 			{workload: "W12", shape: "64 goroutines, round trip 2ms,", column: "pairs/s"},
 			{workload: "W12", shape: arrivals, column: "p99 ms"},
 			{workload: "W13", shape: arrivals, column: "p99 ms", holdfast: "holdfast-quorum-3", servers: "-3"},
@@ -90,6 +91,7 @@ func TestTheReadmeQuotesTheBenchmark(t *testing.T) {
 		}},
 		{"**On loopback**", []speedRow{
 			{workload: "W1", shape: "1 goroutine,", column: "µs/pair"},
+			{workload: "W15", shape: "A locked route, 4 callers,", column: "client CPU µs"},
 			{workload: "W2", shape: "8 goroutines,", column: "pairs/s"},
 			{workload: "W3", shape: "64 goroutines, on", column: "acquisitions/s"},
 			{workload: "W4", shape: "4 processes of 1 goroutine, on", column: "acquisitions/s"},

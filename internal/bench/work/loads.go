@@ -131,7 +131,7 @@ func manyNames() Workload {
 	return Workload{"w2", W2, Load{Reps: 21, Dur: 100 * ms, Shapes: append([]Shape{{Goroutines: 1, Reps: 3}}, judgedNames...)}}
 }
 
-// Full is what takes about 43 minutes on two cores and one server.
+// Full is what takes about 44 minutes on two cores and one server.
 func Full() []Workload {
 	return []Workload{
 		oneCaller(),
