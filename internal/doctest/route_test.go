@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -38,7 +39,7 @@ func TestPerformanceStatesTheRoundTripsOfARoute(t *testing.T) {
 		beforeHandler = sent()
 		w.WriteHeader(http.StatusCreated)
 	})
-	count := func(route http.Handler, key string) []string {
+	send := func(route http.Handler, key string) [2]string {
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", http.NoBody)
 		r.Header.Set("X-User-Id", "user-42")
 		r.Header.Set("Idempotency-Key", key)
@@ -46,20 +47,33 @@ func TestPerformanceStatesTheRoundTripsOfARoute(t *testing.T) {
 		proxy.ResetCommands()
 		route.ServeHTTP(w, r)
 		require.Equal(t, http.StatusCreated, w.Code)
-		return []string{beforeHandler, sent()}
+		return [2]string{beforeHandler, sent()}
+	}
+	// A request sends more if it has to connect, or if a busy machine delays a reply until the command is repeated.
+	count := func(route http.Handler, keyPrefix string) [2]string {
+		counts := make([][2]string, 21)
+		for i := range counts {
+			counts[i] = send(route, keyPrefix+strconv.Itoa(i))
+		}
+		return mostFrequent(counts)
 	}
 	locked := httpguard.New(locks.Class("order"), httpguard.Header("Idempotency-Key"))
 	once := httpguard.Idempotent(locks.Class("payment"), httpguard.Header("X-User-Id"), time.Hour)
-	for _, key := range []string{"connects", "loads the scripts"} {
-		count(once(locked(pay)), key)
-	}
 
-	stated := map[string][]string{}
+	stated := map[string][2]string{}
 	for _, row := range tableAfter(t, readPages(t)["docs/performance.md"], "## What a route costs")[1:] {
-		stated[row[0]] = row[1:3]
+		stated[row[0]] = [2]string(row[1:3])
 	}
 	assert.Equal(t, stated["`httpguard.New`"], count(locked(pay), "a"))
 	assert.Equal(t, stated["`Idempotent`, a first request"], count(once(pay), "b"))
 	assert.Equal(t, stated["`Idempotent`, a replay"], count(once(pay), "b"))
 	assert.Equal(t, stated["`Idempotent` and `New` together"], count(once(locked(pay)), "c"))
+}
+
+func mostFrequent(counts [][2]string) [2]string {
+	seen := map[[2]string]int{}
+	for _, c := range counts {
+		seen[c]++
+	}
+	return slices.MaxFunc(counts, func(a, b [2]string) int { return seen[a] - seen[b] })
 }
