@@ -66,7 +66,7 @@ func TestPerformanceStatesTheRoundTripsOfARoute(t *testing.T) {
 	}
 	assert.Equal(t, stated["`httpguard.New`"], count(locked(pay), "a"))
 	assert.Equal(t, stated["`Idempotent`, a first request"], count(once(pay), "b"))
-	assert.Equal(t, stated["`Idempotent`, a replay"], count(once(pay), "b"))
+	assert.Equal(t, stated["`Idempotent`, a replay"], count(once(pay), "b")) // It repeats the keys of the line above.
 	assert.Equal(t, stated["`Idempotent` and `New` together"], count(once(locked(pay)), "c"))
 }
 

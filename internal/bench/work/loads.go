@@ -106,7 +106,7 @@ func overloadedLock() Workload {
 }
 
 // wholeRequests is W15. The link shows the time of a request, and four callers on loopback show its CPU time.
-// All libraries take part where the README has a row.
+// The two shapes that the main README quotes include every library in its table.
 func wholeRequests() Workload {
 	var (
 		libraries = []string{"bare", "redislock", "redsync", "redsync-rueidis", "rueidislock", "rueidislock-1key", "holdfast"}
