@@ -8,11 +8,11 @@ import (
 // Do runs fn while it holds the lock n, and returns what fn returns.
 //
 // It waits for the lock as n's options say, in the order of arrival within this process. The
-// context that fn gets ends when ctx ends and, with a [*LostError] as its cause, when the
-// lease is lost, even if the network hangs and no answer ever comes. It carries the fencing
-// token: see package fence. fn runs on the caller's goroutine and Do never returns while fn
-// runs. The lock is released when fn returns, panics or calls runtime.Goexit, even if ctx has
-// ended. Panics propagate unchanged.
+// context that fn gets ends when ctx ends, or later with [RunToCompletion]. It also ends, with a
+// [*LostError] as its cause, when the lease is lost, even if the network hangs and no answer ever
+// comes. It carries the fencing token: see package fence. fn runs on the caller's goroutine and Do
+// never returns while fn runs. The lock is released when fn returns, panics or calls runtime.Goexit,
+// even if ctx has ended. Panics propagate unchanged.
 //
 // fn's context ends when fn returns. So read a response to its end inside fn, and give a task that goes on
 // afterwards a context from [Detach]. The values of ctx may be read for a moment after Do has returned, so

@@ -38,6 +38,10 @@ type plan struct {
 	expendable     bool             // An overloaded lock may pass the call over, see engine_queue_overload.go.
 }
 
+// mayOutlastCaller reports whether [acquire] applies RunToCompletion. A leader would only resign late, and the work
+// of a group begins once it has all its locks.
+func (p *plan) mayOutlastCaller() bool { return !p.endless && p.group == nil }
+
 // Calls share these plans, which saves each an allocation.
 var (
 	plainLock = &plan{}

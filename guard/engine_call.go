@@ -23,10 +23,11 @@ type call struct {
 
 	// Only the caller's goroutine sets these, and any goroutine may read them once the user's code has the lock.
 	// Before that, whoever holds Guard.mu may call cancel, and read the owner of a call in core.working.
-	work   context.Context         // It is the context of the first request, and then that of the work.
-	cancel context.CancelCauseFunc // It ends that context.
-	owner  string                  // It is the owner of the first request, and from phaseWorking on that of the lease.
-	limit  *time.Timer             // It ends the lease after MaxHold, and is nil without that option.
+	work     context.Context         // It is the context of the first request, and then that of the work.
+	cancel   context.CancelCauseFunc // It ends that context.
+	owner    string                  // It is the owner of the first request, and from phaseWorking on that of the lease.
+	limit    *time.Timer             // It ends the lease after MaxHold, and is nil without that option.
+	overtime *overtime               // It is nil unless the work may outlast its caller. Setting it needs Guard.mu.
 
 	// Any goroutine may use these at any time.
 	nest       atomic.Pointer[nest]            // It is shared with the calls inside the work, once one needs it.

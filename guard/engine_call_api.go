@@ -21,10 +21,21 @@ func (c *call) currentLease() Lease {
 
 // lostError says why c's lease is over.
 func (c *call) lostError() error {
-	if err := context.Cause(c.work); errors.Is(err, ErrLost) {
+	if err := context.Cause(c.workContext()); errors.Is(err, ErrLost) {
 		return err
 	}
 	return fmt.Errorf("%w: %q was released", ErrLost, c.name)
+}
+
+// cancelledByCaller reports whether the end of the caller's context has reached c's work, which it does only after the
+// time of RunToCompletion.
+func (c *call) cancelledByCaller() bool {
+	if !c.outlastedCaller() {
+		return c.ctx.Err() != nil
+	}
+	c.guard.mu.Lock()
+	defer c.guard.mu.Unlock()
+	return c.overtime.ctx.Err() != nil && !c.overtime.sufficed
 }
 
 // setCoolDown keeps c's name taken until d ends, even after the work.

@@ -37,6 +37,8 @@ func (w *work) Value(key any) any {
 		return c.isUnderLostLease()
 	case key == (scope.GaveUpKey{}):
 		return &c.gaveUp
+	case key == (scope.WithoutOvertimeKey{}):
+		return w
 	case key == [0]fence.Grant{} && c.token() != 0 && c.plan.group == nil:
 		if c.fenced.Load() == nil {
 			c.fenced.Store(new(c.withGrant(c.work)))

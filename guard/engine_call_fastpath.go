@@ -10,7 +10,7 @@ import (
 
 // This file is the life of a call whose lock is free, from top to bottom: the call enters the name, asks the store,
 // runs the work and releases. All of that happens on the caller's goroutine, and without a queue. It starts no timer
-// either, unless the caller has set a wait limit or MaxHold.
+// either, unless the caller has set a wait limit, MaxHold or RunToCompletion.
 //
 // Every call for a lock starts here. A second caller, a refusal, an error or silence gives the name a queue (see
 // [call.ensureQueue]), and the call goes on in engine_call_wait.go and engine_call_release.go.
@@ -47,6 +47,9 @@ func acquire(ctx context.Context, n Name, wait time.Duration, p *plan) (holder *
 	}
 	c.noteGrant()
 	c.reportGranted()
+	if d := c.guard.policy.overtime; d > 0 && p.mayOutlastCaller() {
+		beginOvertime(d, c)
+	}
 	return c, nil
 }
 
@@ -159,7 +162,7 @@ func (c *call) ask(asked renew.Moment) (err error) {
 // run calls fn under c's lease and releases it, also during a panic or Goexit.
 func (c *call) run(fn func(context.Context) error) (err error) {
 	defer func() { err = c.finish(err) }()
-	err = fn((*work)(c))
+	err = fn(c.workContext())
 	c.exit = exitOf(err)
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
 )
@@ -23,8 +24,9 @@ type group struct {
 // lookup in a context walks through all its parents.
 const maxNested = 64
 
-// runUnder acquires the names in their order, runs fn under all of them, and releases them.
-func runUnder(ctx context.Context, names []Name, fn func(context.Context) error) (ran bool, err error) {
+// runUnder acquires the names in their order, runs fn under all of them, and releases them. fn may go on for
+// overtime after ctx has ended.
+func runUnder(ctx context.Context, names []Name, overtime time.Duration, fn func(context.Context) error) (ran bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	together := &plan{group: &group{calls: make(map[string]*call, len(names)), cancel: cancel}}
@@ -55,7 +57,10 @@ func runUnder(ctx context.Context, names []Name, fn func(context.Context) error)
 	defer stop()
 	last.work, together.group.last = fenced, last
 	last.noteProgress()
-	err = fn((*work)(last))
+	if overtime > 0 {
+		beginOvertime(overtime, calls...)
+	}
+	err = fn(last.workContext())
 	returned = true
 	return true, err
 }

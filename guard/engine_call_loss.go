@@ -77,7 +77,7 @@ func (c *call) interruptWork() {
 	if n := c.nest.Load(); n != nil {
 		n.lose(c.lost)
 	}
-	c.cancel(c.lost)
+	c.stopWork(c.lost)
 	if group := c.plan.group; group != nil {
 		group.cancel(c.lost)
 		group.lose(c.lost)

@@ -98,7 +98,7 @@ func (c *call) noteEnd(err error) {
 	switch noted := c.lost != nil; { // A loss is noted when it happens.
 	case err == nil && c.exit != exitNone: // A panic leaves no error.
 		c.outer.makeUp(key, c.began, c)
-	case declaredFailure(err) && c.ctx.Err() == nil:
+	case declaredFailure(err) && !c.cancelledByCaller():
 	case !c.propagateTroubles() && !noted && isLockFailure(err):
 		c.noteTrouble(err)
 	}
@@ -108,7 +108,7 @@ func (c *call) noteEnd(err error) {
 // Work that has reached its MaxHold has failed in spite of them, so it keeps them to itself.
 func (c *call) propagateTroubles() bool {
 	troubles := c.troubles()
-	if len(troubles) == 0 || c.reachedMaxHold(context.Cause(c.work)) {
+	if len(troubles) == 0 || c.reachedMaxHold(context.Cause(c.workContext())) {
 		return false
 	}
 	for key, t := range troubles {

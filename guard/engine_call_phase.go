@@ -124,5 +124,5 @@ func (c *call) end(now time.Time) {
 	c.moveTo(phaseDone)
 	c.ended = now.Sub(c.began)
 	c.finishBlocking()
-	c.cancel(nil)
+	c.stopWork(nil)
 }

@@ -26,6 +26,8 @@ type core struct {
 	closed   <-chan struct{}    // It is closed once Close or Shutdown has been called.
 	end      context.CancelFunc // It closes that channel.
 	refusing chan struct{}      // It is closed once not even running work may make calls.
+	aborting context.Context    // It ends once Shutdown has cancelled the work that was left.
+	abort    context.CancelFunc // It ends that context.
 
 	// These synchronize themselves, so any goroutine may use them.
 	health    *health.Monitor // It measures round trips, and decides whether silence is an outage.
@@ -60,6 +62,7 @@ func newCore(store Store) *core {
 	life, end := context.WithCancel(context.Background())
 	c := &core{store: safeStore{store}, alone: map[string]*call{}, queues: map[string]*queue{}, closed: life.Done(), end: end}
 	c.refusing = make(chan struct{})
+	c.aborting, c.abort = context.WithCancel(context.Background())
 	c.health = c.store.newMonitor()
 	c.undos = c.newUndoQueue()
 	c.identity = c

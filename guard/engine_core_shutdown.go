@@ -124,9 +124,10 @@ func (g *core) cancelWork() (cancelled workList) {
 			continue
 		}
 		c.aborted = cmp.Or(c.aborted, &LostError{Name: c.name, Token: c.token(), Reason: LostShutdown})
-		c.cancel(c.aborted)
+		c.stopWork(c.aborted)
 		cancelled.add(c)
 	}
+	g.abort()
 	return cancelled
 }
 

@@ -37,12 +37,13 @@ func (q *queue) recordTurn(c *call) {
 		q.histories = &histories{}
 	}
 	held, left := c.ended-c.waited, deadline.Sub(c.began)-c.waited
+	finished := c.exit == exitSucceeded && !c.gaveUp
 	q.histories.of(&c.demand).AddTurn(collapse.Turn{
 		Waited:    c.waited,
 		Held:      held,
 		Left:      left,
 		Cancelled: c.ctx.Err() != nil,
-		Succeeded: c.exit == exitSucceeded && !c.gaveUp,
+		Succeeded: finished && !c.outlastedCaller(), // In its overtime it has finished too late for its caller.
 	})
 }
 

@@ -50,7 +50,7 @@ func (l *Lock) Context() context.Context {
 		return ctx
 	}
 	l.call.term.Valid()
-	return (*work)(l.call)
+	return l.call.workContext()
 }
 
 // Token is the fencing token, 0 if there is none.

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/runs"
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // amendment is a record that could not be saved. It is still right if the replica gets the lock
@@ -25,8 +26,9 @@ func (a *amendment) fits(stored record) bool {
 	return a != nil && stored.running() && stored.Last().Token == a.token
 }
 
-// hold is everything that happens under the lock.
-func (r *replica) hold(ctx context.Context, decide func(record, time.Time) (decision, error)) result {
+// hold is everything that happens under the lock. work is the context that the lock has provided.
+func (r *replica) hold(work context.Context, decide func(record, time.Time) (decision, error)) result {
+	ctx := scope.WithoutOvertime(work)
 	overrun := time.NewTimer(r.about.MaxHold - min(r.about.MaxHold/4, 2*time.Second))
 	defer overrun.Stop()
 	if r.about.MaxHold == 0 {
@@ -48,7 +50,7 @@ func (r *replica) hold(ctx context.Context, decide func(record, time.Time) (deci
 	d.closed = append(d.closed, writtenBack(unstored, rec, d)...)
 	d.closed = withGivenUp(d.closed, d.wasOpen, d.record)
 	if !d.run.Due.IsZero() {
-		return r.attempt(ctx, d, overrun.C)
+		return r.attempt(work, d, overrun.C)
 	}
 	if d.changed {
 		err = r.commit(ctx, d.record, d.closed)
@@ -56,8 +58,37 @@ func (r *replica) hold(ctx context.Context, decide func(record, time.Time) (deci
 	return result{record: d.record, err: err}
 }
 
-// attempt saves the start, calls the job's function and saves the outcome.
+// attempt saves the start, calls the job's function and saves the outcome. guard.RunToCompletion applies only once
+// the start is saved, so the function does not begin for a caller that has left by then.
 func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.Time) result {
+	begun, err := r.start(scope.WithoutOvertime(ctx), d)
+	if err != nil {
+		return result{err: err}
+	}
+	o := r.call(ctx, begun, d.run, overrun)
+	ended := r.ended(begun, d.run, o, r.clock.now())
+	news := withGivenUp(ended.Runs[:1], runs.Open{}, ended)
+	if unsaved := r.persist(ctx, ended, nil); unsaved != nil {
+		r.unsaved, r.unconfirmed = &amendment{begun.Last().Token, ended}, news
+		r.remember(ended) // If the store has lost the record, this replica alone knows the outcome.
+		r.known.unsaved = true
+		unsaved = fmt.Errorf("job: the outcome of %q is not recorded: %w", r.name, unsaved)
+		if !guard.Holds(ctx, r.name) {
+			unsaved = runs.MarkLockLost(unsaved, r.about.Name)
+		}
+		if o.err != nil && !overran(ctx) { // No other replica can report this error and its stack.
+			guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobBlocked, Err: errors.Join(unsaved, o.err)})
+		}
+		return result{ran: true, runErr: o.err, err: unsaved}
+	}
+	for _, run := range news {
+		r.report(ctx, run, o.err)
+	}
+	return result{ran: true, runErr: o.err, record: ended}
+}
+
+// start saves and reports the start of an attempt, and returns the record with it.
+func (r *replica) start(ctx context.Context, d decision) (record, error) {
 	run := runs.Run{
 		State: runs.Running, Token: fence.For(ctx, r.about.Name), Holder: r.about.Label, Began: r.clock.now(),
 		Due: d.run.Due, Attempt: d.run.Attempts + 1, Manual: d.manual, Offset: offsetOf(d.run.Due, r.calendar.zone),
@@ -76,32 +107,12 @@ func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.T
 		if r.persist(ctx, d.record, d.closed) != nil {
 			r.unsaved = &amendment{run.Token, d.record}
 		}
-		return result{err: err}
+		return record{}, err
 	}
 	r.committed(ctx, begun, d.closed)
 	r.report(ctx, run, nil)
 	r.noteBegun(run.Due)
-
-	o := r.call(ctx, begun, d.run, overrun)
-	ended := r.ended(begun, d.run, o, r.clock.now())
-	news := withGivenUp(ended.Runs[:1], runs.Open{}, ended)
-	if unsaved := r.persist(ctx, ended, nil); unsaved != nil {
-		r.unsaved, r.unconfirmed = &amendment{run.Token, ended}, news
-		r.remember(ended) // If the store has lost the record, this replica alone knows the outcome.
-		r.known.unsaved = true
-		unsaved = fmt.Errorf("job: the outcome of %q is not recorded: %w", r.name, unsaved)
-		if !guard.Holds(ctx, r.name) {
-			unsaved = runs.MarkLockLost(unsaved, r.about.Name)
-		}
-		if o.err != nil && !overran(ctx) { // No other replica can report this error and its stack.
-			guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobBlocked, Err: errors.Join(unsaved, o.err)})
-		}
-		return result{ran: true, runErr: o.err, err: unsaved}
-	}
-	for _, run := range news {
-		r.report(ctx, run, o.err)
-	}
-	return result{ran: true, runErr: o.err, record: ended}
+	return begun, nil
 }
 
 // call runs the job's function on a goroutine of its own, which a panic or Goexit may end. Meanwhile

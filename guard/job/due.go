@@ -54,11 +54,20 @@ func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.C
 	if ran, err = r.runUntil(ctx, target); err != nil || !r.requireSuccess {
 		return ran, err
 	}
-	rec, err := r.load(ctx)
+	rec, err := r.finalRecord(ctx)
 	if err != nil {
 		return ran, err
 	}
 	return ran, r.verdict(rec, r.calendar.previous(target))
+}
+
+// finalRecord reads the record once more. That is impossible after a run that has outlasted ctx, as one with
+// guard.RunToCompletion may, so the record that has ended the call stands in.
+func (r *replica) finalRecord(ctx context.Context) (record, error) {
+	if ctx.Err() != nil && r.settled.Job != nil {
+		return r.settled, nil
+	}
+	return r.load(ctx)
 }
 
 // intended returns the store's time of the call, or the due time that the caller is a little early for.
@@ -95,6 +104,7 @@ func (r *replica) runUntil(ctx context.Context, target time.Time) (ran bool, run
 		case res.err == nil:
 			var done bool
 			if pause, done = r.remaining(res.record, target); done {
+				r.settled = res.record
 				return ran, r.unlessMadeGood(runErr, res.record, target)
 			}
 			progress, r.idle = time.Now().Add(max(0, pause)), false
@@ -157,7 +167,7 @@ func (r *replica) remaining(rec record, target time.Time) (pause time.Duration, 
 func (r *replica) amend(ctx context.Context) (saved bool) {
 	a, wait := r.unsaved, min(2*time.Second+4*r.trip, patience)
 	// Whatever fails here, the caller reports the error of the first try.
-	_ = doLocked(ctx, waitingFor(r.name, wait), func(ctx context.Context) error {
+	_ = doOnRecord(ctx, waitingFor(r.name, wait), func(ctx context.Context) error {
 		rec, err := r.load(ctx)
 		saved = err == nil && a.fits(rec) && r.commit(ctx, a.record, r.unconfirmed) == nil
 		return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/runs"
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // Pause stops all replicas from running the job until [Resume]. It waits for a run in progress as
@@ -65,7 +66,8 @@ func edit(ctx context.Context, n guard.Name, change func(d *decision, label stri
 	if err != nil {
 		return err
 	}
-	return doOnJob(ctx, n, func(ctx context.Context) error {
+	return doOnJob(ctx, n, func(work context.Context) error {
+		ctx := scope.WithoutOvertime(work) // No function of the user's runs here.
 		rec, err := r.load(ctx)
 		if err != nil {
 			return err

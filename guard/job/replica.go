@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/runs"
+	"github.com/holdfast-go/holdfast/internal/scope"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 	"github.com/holdfast-go/holdfast/retry"
 )
@@ -39,6 +40,7 @@ type replica struct {
 	slow    bool          // The last request for the lock was not answered in time.
 
 	unconfirmed []runs.Run // the news of a save that has failed, and may have been stored
+	settled     record     // RunDue has found in it that nothing is left to do. It is zero until then.
 
 	// The last look found nothing to do in this version of the record before wake.
 	idle    bool
@@ -221,6 +223,11 @@ func (r *replica) lock(ctx context.Context, seen record) result {
 // doLocked is [guard.Do] for the lock of a job, whose calls keep their turn in an overload.
 func doLocked(ctx context.Context, n guard.Name, fn func(context.Context) error) error {
 	return guard.Do(runs.WithJobLock(ctx, n.String()), n, fn)
+}
+
+// doOnRecord is doLocked for work that runs no function of the user's, and so ignores guard.RunToCompletion.
+func doOnRecord(ctx context.Context, n guard.Name, fn func(context.Context) error) error {
+	return doLocked(ctx, n, func(work context.Context) error { return fn(scope.WithoutOvertime(work)) })
 }
 
 // waitingFor returns n with a wait of d, which no schedule of the program ends early or sleeps through.

@@ -114,7 +114,7 @@ func Status(ctx context.Context, n guard.Name) (Info, error) {
 // value that is no record is left alone, with a [guard.ErrInvalid]. On a name that guard.OncePer has used,
 // Forget and [RunNow] also wait for the end of its cool-down.
 func Forget(ctx context.Context, n guard.Name) error {
-	return doLocked(ctx, n, func(ctx context.Context) error {
+	return doOnRecord(ctx, n, func(ctx context.Context) error {
 		saved, err := guard.LoadSaved(ctx, n)
 		if err != nil {
 			return err

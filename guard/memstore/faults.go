@@ -19,9 +19,9 @@ var errOutage = storekit.NeverSent(storekit.Unavailable(errors.New("memstore: si
 //
 // When Lose returns, the context of that work has been cancelled with a [*guard.LostError], as after a
 // renewal that found the lease gone. The handler of an httpguard.Idempotent inside that work is cancelled
-// a moment later. During an outage, or if s is the node of a Redlock, a holder has to find out by its own
-// requests, and so does a call whose work has not begun yet. To test a holder that goes on unaware, use
-// [Store.Break].
+// a moment later, and so is an inner call with [guard.RunToCompletion]. During an outage, or if s is the node
+// of a Redlock, a holder has to find out by its own requests, and so does a call whose work has not begun yet.
+// To test a holder that goes on unaware, use [Store.Break].
 //
 // If nobody holds n, Lose changes nothing and returns a [guard.ErrInvalid]. A cool-down or a cached result
 // has no holder.

@@ -64,6 +64,9 @@ var (
 // stored; after that, storing goes on in the background for a minute, and Shutdown waits for it. Write
 // returns no error when the client has left, so a handler must not stream without end.
 //
+// guard.RunToCompletion has no effect on Idempotent, whose handler runs under no lock. To let the handler
+// outlast the request's deadline, put [New] with that option after Idempotent.
+//
 // The handler gets no fencing token from Idempotent. If the store fails just as a key is claimed, repeats may get the
 // 500 although the handler never ran. A response that is stored in the background is replayed from then on, even to
 // a client that has had the 500, but guard.Guard.Close does not wait for that and may cut it short.
@@ -127,7 +130,7 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		m.refuse(w, r, body, err)
 	case earlier != nil:
 		earlier.replay(r.Context(), w)
-		noteFinished(w, r)
+		noteFinished(w, r, true)
 	default:
 		m.serveFirst(w, r, body, c)
 	}
@@ -169,7 +172,7 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 	if aborted := m.run(out, inner); aborted {
 		out.out.breakOff()
 	}
-	unknown := out.out.unstorable()
+	unknown, undisturbed := out.out.unstorable(), out.out.undisturbed()
 	answeredElsewhere := out.out.failed() || out.out.bypassed()
 	free := unknown == nil && !answeredElsewhere && m.freesKey(out, lost.Load())
 	returned = true
@@ -187,7 +190,7 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 		c.finish(c.completed(out.response()))
 	}
 	out.send()
-	noteFinished(w, r)
+	noteFinished(w, r, undisturbed)
 }
 
 // withoutHangUp returns a context that ends with work, at the deadline of the request, and when a
