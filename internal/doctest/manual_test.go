@@ -10,6 +10,22 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// Readers copy these examples, and without the option a client that hangs up and tries again is charged twice.
+func TestEachExampleThatPaysUnderALockedRouteRunsToCompletion(t *testing.T) {
+	mountsLock := regexp.MustCompile(`\b(http|gin|echo4?|grpc)guard\.New\(`)
+	pays := regexp.MustCompile(`(?i)/pay`)
+	found := 0
+	for page, text := range readPages(t) {
+		for _, block := range codeBlock.FindAllString(text, -1) {
+			if mountsLock.MatchString(block) && pays.MatchString(block) {
+				found++
+				assert.Contains(t, block, "guard.RunToCompletion(", page)
+			}
+		}
+	}
+	assert.NotZero(t, found)
+}
+
 // Readers can skip what is not meant for them only if the overview sorts every name.
 func TestTheOverviewOfGuardListsEveryFunctionAndType(t *testing.T) {
 	overview, err := os.ReadFile("guard/doc.go")

@@ -4,7 +4,8 @@
 //
 //	router := echo.New()
 //	router.Use(middleware.RequestLogger(), middleware.Gzip(), echoguard.Track(locks), middleware.Recover())
-//	router.POST("/orders/:id/pay", pay, echoguard.New(locks.Class("order"), httpguard.Int("id")))
+//	orders := locks.Class("order", guard.RunToCompletion(time.Minute))
+//	router.POST("/orders/:id/pay", pay, echoguard.New(orders, httpguard.Int("id")))
 //
 // [New], [Idempotent] and [Track] take the keys and options of package [httpguard], whose comment has the status
 // codes and the rules for waiting, request bodies and unfinished responses. [Key] makes a key that reads the

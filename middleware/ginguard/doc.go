@@ -3,7 +3,8 @@
 //
 //	router := gin.New()
 //	router.Use(gin.Logger(), ginguard.Track(locks), gzip.Gzip(gzip.DefaultCompression), gin.Recovery(), answerErrors)
-//	router.POST("/orders/:id/pay", ginguard.New(locks.Class("order"), httpguard.Int("id")), pay)
+//	orders := locks.Class("order", guard.RunToCompletion(time.Minute))
+//	router.POST("/orders/:id/pay", ginguard.New(orders, httpguard.Int("id")), pay)
 //
 // [New], [Idempotent] and [Track] take the keys and options of package [httpguard], whose comment has the status
 // codes and the rules for waiting, request bodies and unfinished responses. [Key] makes a key that reads the

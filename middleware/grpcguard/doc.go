@@ -1,6 +1,6 @@
 // Package grpcguard runs gRPC methods under a distributed lock, on the server.
 //
-//	orders := locks.Class("order")
+//	orders := locks.Class("order", guard.RunToCompletion(time.Minute))
 //	locked, err := grpcguard.New(
 //		grpcguard.Field("/shop.v1.Orders/Pay", orders, "order.id"),
 //		grpcguard.Metadata("/shop.v1.Orders/Import", orders, "tenant"),
@@ -14,6 +14,9 @@
 // before the handler starts until after it has returned, for a stream too. The
 // handler's context ends, with a cause matching guard.ErrLost, when the lease is
 // lost, and carries the fencing token (package fence).
+//
+// A client that cancels its call or reaches its deadline also ends that context, and its next call can then run beside
+// a charge that is still on its way. guard.RunToCompletion lets the handler finish first.
 //
 // # Statuses
 //
@@ -84,6 +87,9 @@
 // A stream whose lock is named by a message has its first message read before
 // the handler starts; the handler then receives it as usual. So such a handler
 // cannot speak first. [Metadata] needs no message.
+//
+// Under guard.RunToCompletion(d), SendMsg and RecvMsg fail as soon as the client has left, but the context ends d later,
+// also after [EndOnShutdown]. So give guard.RunToCompletion(0) to a stream that waits for its context to end.
 //
 // When the lease is lost SendMsg and RecvMsg return, even if they wait for a client that neither
 // reads nor writes. Their error matches guard.ErrLost and is the INTERNAL above. Its text names no lock, so the

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
@@ -19,7 +20,7 @@ import (
 // Programs use redisstore; memstore needs no server.
 func ordersClass() *guard.Guard {
 	locks, _ := guard.New(memstore.New())
-	return locks.Class("order")
+	return locks.Class("order", guard.RunToCompletion(time.Minute)) // A client that hangs up does not cut a payment short.
 }
 
 // Whoever pays or cancels an order has it alone meanwhile.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
@@ -15,7 +16,7 @@ import (
 // guard.ErrClosed halfway through its work.
 func ExampleTrack() {
 	locks, _ := guard.New(memstore.New())
-	stock := locks.Name("stock")
+	stock := locks.With(guard.RunToCompletion(time.Minute)).Name("stock")
 
 	started := make(chan struct{})
 	mux := http.NewServeMux()

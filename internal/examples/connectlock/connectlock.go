@@ -21,6 +21,8 @@ import (
 // further locks inside fn with guard.Do. Validate the key first, and limit the wait with name.Wait, which has no default.
 // Inside another lock Value answers internal in place of a refusal, and so it does under httpguard.Track once the request
 // has held a lock.
+//
+// Give name guard.RunToCompletion if fn pays or orders, so that a client which hangs up does not cut it short.
 func Value[T any](ctx context.Context, name guard.Name, fn func(context.Context) (*T, error)) (*T, error) {
 	ran := false
 	response, err := guard.Value(ctx, name, func(ctx context.Context) (*T, error) {

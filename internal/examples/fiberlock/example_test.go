@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"time"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -27,8 +28,9 @@ func ExampleNew() {
 		fmt.Println(err)
 		return
 	}
+	orders := locks.Class("order", guard.RunToCompletion(time.Minute)) // A deadline does not cut a payment short.
 	app := fiber.New()
-	app.Post("/orders/:id/pay", fiberlock.New(locks.Class("order"), httpguard.Int("id")), func(c *fiber.Ctx) error {
+	app.Post("/orders/:id/pay", fiberlock.New(orders, httpguard.Int("id")), func(c *fiber.Ctx) error {
 		if err := charge(c.UserContext()); err != nil {
 			return err
 		}

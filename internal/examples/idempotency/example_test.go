@@ -49,7 +49,8 @@ func ExampleSameRequest() {
 		w.WriteHeader(http.StatusCreated)
 	})
 
-	wait := httpguard.New(locks.Class("duplicate"), idempotency.SameRequest(caller), httpguard.MaxWait(10*time.Second))
+	duplicates := locks.Class("duplicate", guard.RunToCompletion(time.Minute))
+	wait := httpguard.New(duplicates, idempotency.SameRequest(caller), httpguard.MaxWait(10*time.Second))
 	once := httpguard.Idempotent(locks.Class("payment"), caller, 24*time.Hour)
 	mux.Handle("POST /payments", wait(once(payHandler)))
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"go.opentelemetry.io/otel/trace"
 
@@ -24,7 +25,8 @@ type Shop struct {
 // newShop returns a replica that works on db under locks.
 func newShop(locks *guard.Guard, db *Database, tracers trace.TracerProvider) *Shop {
 	free := func(context.Context, Order) error { return nil }
-	return &Shop{Charge: free, db: db, tracers: tracers, orders: locks.Class("order"), tenants: locks.Class("tenant")}
+	orders := locks.Class("order", guard.RunToCompletion(time.Minute)) // A client that hangs up does not cut a payment short.
+	return &Shop{Charge: free, db: db, tracers: tracers, orders: orders, tenants: locks.Class("tenant")}
 }
 
 // stateError is a request that does not fit the state of its order.

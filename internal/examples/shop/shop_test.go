@@ -180,6 +180,26 @@ func TestAnOrderIsChargedOnceByTwoReplicas(t *testing.T) {
 	assert.Zero(t, left)
 }
 
+func TestAClientThatHangsUpDuringItsChargeIsChargedOnce(t *testing.T) {
+	s := replica(t, memstore.New(), new(Database))
+	acme := client{s.HTTP(), "acme"}
+	require.Equal(t, 200, acme.create("1"))
+	request, hangUp := context.WithCancel(t.Context())
+	defer hangUp()
+	charged := 0 // The lock protects it.
+	s.Charge = func(ctx context.Context, _ Order) error {
+		charged++
+		hangUp()
+		return ctx.Err()
+	}
+	first := httptest.NewRequestWithContext(request, http.MethodPost, "/orders/1/pay", http.NoBody)
+	first.SetBasicAuth("acme", "")
+	acme.h.ServeHTTP(httptest.NewRecorder(), first)
+
+	assert.Equal(t, http.StatusUnprocessableEntity, acme.pay("1").Code, "the order is paid already")
+	assert.Equal(t, 1, charged)
+}
+
 // deaf never hears that its renewals arrived, as a replica that is paused.
 type deaf struct{ guard.Store }
 

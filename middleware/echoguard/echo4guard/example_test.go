@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"time"
 
 	"github.com/labstack/echo/v4"
 
@@ -17,6 +18,7 @@ import (
 // Requests for one order run one after the other. The request's context has the fencing token.
 func ExampleNew() {
 	locks, _ := guard.New(memstore.New())
+	orders := locks.Class("order", guard.RunToCompletion(time.Minute)) // A client that hangs up does not cut a payment short.
 	router := echo.New()
 	router.POST("/orders/:id/pay", func(c echo.Context) error {
 		grant, err := fence.Require(c.Request().Context())
@@ -24,7 +26,7 @@ func ExampleNew() {
 			return err
 		}
 		return c.String(http.StatusOK, "under "+grant.Name)
-	}, echo4guard.New(locks.Class("order"), httpguard.Int("id")))
+	}, echo4guard.New(orders, httpguard.Int("id")))
 
 	w := httptest.NewRecorder()
 	router.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/orders/042/pay", nil))

@@ -1,0 +1,125 @@
+package routers_test
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gin-gonic/gin"
+	"github.com/labstack/echo/v4"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/middleware/echoguard/echo4guard"
+	"github.com/holdfast-go/holdfast/middleware/httpguard"
+)
+
+// order is paid at a provider that finishes each charge which it has begun. Its lock protects the fields.
+type order struct {
+	charges int
+	paid    bool
+}
+
+func (o *order) pay(w http.ResponseWriter, r *http.Request) {
+	if o.paid {
+		return
+	}
+	o.charges++
+	select {
+	case <-time.After(2 * time.Second):
+		o.paid = true
+	case <-r.Context().Done():
+		w.WriteHeader(http.StatusBadGateway)
+	}
+}
+
+func TestADoubleClickIsChargedOnceOnlyWithRunToCompletion(t *testing.T) {
+	for router, mount := range routers {
+		for overtime, wantCharges := range map[time.Duration]int{time.Minute: 1, 0: 2} {
+			t.Run(router+"/"+overtime.String(), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					store, o := memstore.New(), &order{}
+					click := func(ctx context.Context) int {
+						locks, err := guard.New(store) // Each click reaches another replica.
+						assert.NoError(t, err)
+						w := httptest.NewRecorder()
+						route := mount(locks.Class("order", guard.RunToCompletion(overtime)), o.pay)
+						route.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodPost, "/orders/42", http.NoBody))
+						return w.Code
+					}
+					first, hangUp := context.WithCancel(t.Context())
+					var clicks sync.WaitGroup
+					clicks.Go(func() { click(first) })
+					time.Sleep(time.Second)
+					hangUp()
+					assert.Equal(t, http.StatusOK, click(t.Context()))
+					clicks.Wait()
+					assert.Equal(t, wantCharges, o.charges)
+				})
+			})
+		}
+	}
+}
+
+// postWithDeadline sends a request whose deadline passes after a second to a new replica with RunToCompletion.
+func postWithDeadline(t *testing.T, store guard.Store, overtime time.Duration, route func(middlewares) http.Handler) received {
+	locks, err := guard.New(store, guard.RunToCompletion(overtime))
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, "/", http.NoBody)
+	r.Header = http.Header{"User": {"ann"}, "Idempotency-Key": {"k"}}
+	route(middlewares{guardings["all three"], locks}).ServeHTTP(w, r)
+	return received{w.Code, w.Body.String(), w.Header().Get("Idempotent-Replayed") != ""}
+}
+
+// Such a handler looks the same whether it has finished or not, and only the lock inside Idempotent knows which.
+func TestIdempotentStoresTheAnswerOfASilentHandlerOnlyIfItHasFinishedInItsOvertime(t *testing.T) {
+	silent := func(_ http.ResponseWriter, r *http.Request) { query(r.Context()) }
+	for router, route := range map[string]func(middlewares) http.Handler{
+		"net/http": func(m middlewares) http.Handler { return m.wrap(http.HandlerFunc(silent)) },
+		"gin":      func(m middlewares) http.Handler { return behindGin(m, gin.WrapF(silent)) },
+		"echo 5":   func(m middlewares) http.Handler { return plainOnEcho(behindEcho5, silent)(m, 0) },
+		"echo 4":   func(m middlewares) http.Handler { return plainOnEcho(behindEcho4, silent)(m, 0) },
+	} {
+		t.Run(router+"/finished", func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				store := memstore.New()
+				assert.Equal(t, received{status: http.StatusOK}, postWithDeadline(t, store, exportTakes, route))
+				assert.Equal(t, received{status: http.StatusOK, replayed: true}, postWithDeadline(t, store, exportTakes, route))
+			})
+		})
+		t.Run(router+"/cut short", func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				store := memstore.New()
+				for range 2 {
+					assert.Equal(t, http.StatusInternalServerError, postWithDeadline(t, store, exportTakes/2, route).status)
+				}
+			})
+		})
+	}
+}
+
+// The lock passes a handler's error on to echo, which does not make that handler a finished one.
+func TestAnErrorThatIsSwallowedAfterTheDeadlineIsNoSuccess(t *testing.T) {
+	swallow := func(next echo.HandlerFunc) echo.HandlerFunc {
+		return func(c echo.Context) error { _ = next(c); return nil }
+	}
+	synctest.Test(t, func(t *testing.T) {
+		got := postWithDeadline(t, memstore.New(), 0, func(m middlewares) http.Handler {
+			user := httpguard.Header("User")
+			cutShort := func(c echo.Context) error {
+				query(c.Request().Context())
+				return c.Request().Context().Err()
+			}
+			return behindEcho(cutShort, echo4guard.Idempotent(m.locks, user, time.Hour), swallow, echo4guard.New(m.locks, user))
+		})
+		assert.Equal(t, http.StatusInternalServerError, got.status)
+	})
+}
