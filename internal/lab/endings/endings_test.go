@@ -50,13 +50,21 @@ var endings = []ending{
 	{"panic", func(w *world) { w.panics.Store(true) }, never},
 }
 
+// endsOnlyTheCaller reports whether RunToCompletion protects all work from e.
+func (e ending) endsOnlyTheCaller() bool { return e.name == "deadline" || e.name == "cancellation" }
+
+// sparesBegunWork reports whether RunToCompletion lets a step that has begun finish, even if e refuses the next.
+func (e ending) sparesBegunWork() bool {
+	return e.endsOnlyTheCaller() || e.name == "Close" || e.name == "Shutdown"
+}
+
 func TestUnfinishedWorkIsNeverASuccess(t *testing.T) {
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	for _, outer := range ways {
 		for _, inner := range ways {
 			for _, end := range endings {
-				t.Run(outer.name+"/"+inner.name+"/"+end.name, func(t *testing.T) {
+				t.Run(outer.String()+"/"+inner.String()+"/"+end.name, func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { play(newWorld(t, outer, inner), end) })
 				})
 			}
@@ -77,9 +85,15 @@ func play(w *world, end ending) {
 	time.Sleep(time.Minute)
 	end.happen(w)
 	err := <-first
-	require.Equal(w, !end.survives(w.outer.name, w.inner.name), w.cutShort.Load(), "whether the ending has cut the work short")
-	if end.name == "Shutdown" && !w.cutShort.Load() {
+	outlastsCaller := w.outer.finishesAlone() && end.endsOnlyTheCaller()
+	survives := outlastsCaller || end.survives(w.outer.name, w.inner.name)
+	require.Equal(w, !survives, w.cutShort.Load(), "whether the ending has cut the work short")
+	if outlastsCaller || end.name == "Shutdown" && survives {
 		require.NoError(w, err)
+	}
+	if w.inner.finishesAlone() {
+		stepSurvives := survives || end.sparesBegunWork()
+		require.Equal(w, !stepSurvives, w.stepCutShort.Load(), "whether the ending has cut a step short")
 	}
 
 	// Another replica gets the same call, and with it whatever the first one has stored.

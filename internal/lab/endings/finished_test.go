@@ -34,7 +34,7 @@ const roundTrip = 20 * time.Millisecond
 
 var mishaps = []mishap{
 	{name: "own timeout in a request", meet: func(ctx context.Context, w *world) { w.tryInner(ctx, roundTrip/2) }},
-	{name: "own timeout in the work", meet: func(ctx context.Context, w *world) { w.tryInner(ctx, time.Second) }},
+	{name: "own timeout in the work", meet: meetTimeoutInWork},
 	{name: "handled outage", permanent: true, meet: meetOutage},
 	{name: "refusal", held: true, meet: func(ctx context.Context, w *world) { w.tryInner(ctx, time.Second) }},
 	{name: "outage and then a refusal", held: true, meet: func(ctx context.Context, w *world) {
@@ -42,6 +42,16 @@ var mishaps = []mishap{
 		w.tryInner(ctx, time.Minute)
 	}},
 	{name: "inner MaxHold", meet: func(ctx context.Context, w *world) { w.tryInner(ctx, 10*time.Second, guard.MaxHold(3*time.Second)) }},
+}
+
+func meetTimeoutInWork(ctx context.Context, w *world) {
+	if !w.inner.finishesAlone() {
+		w.tryInner(ctx, time.Second)
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	assert.NoError(w, w.inner.run(ctx, w, w.first.Class("inner"), w.step))
 }
 
 func meetOutage(ctx context.Context, w *world) {
@@ -59,7 +69,7 @@ func (w *world) tryInner(ctx context.Context, timeout time.Duration, opts ...gua
 
 const attempts = 2 // It differs from the limit for interruptions.
 
-var retriedJob = way{"job with Retry", runJob(job.Retry(retry.Constant(time.Second).Attempts(attempts)))}
+var retriedJob = way{name: "job with Retry", run: runJob(job.Retry(retry.Constant(time.Second).Attempts(attempts)))}
 
 func TestWorkThatEndsByItselfRunsOnceAndKeepsItsAnswer(t *testing.T) {
 	defer slog.SetDefault(slog.Default())
@@ -68,7 +78,7 @@ func TestWorkThatEndsByItselfRunsOnceAndKeepsItsAnswer(t *testing.T) {
 		for _, inner := range ways {
 			for _, m := range mishaps {
 				for end, result := range map[string]error{"finishes": nil, "fails": errOwn} {
-					t.Run(outer.name+"/"+inner.name+"/"+m.name+"/"+end, func(t *testing.T) {
+					t.Run(outer.String()+"/"+inner.String()+"/"+m.name+"/"+end, func(t *testing.T) {
 						synctest.Test(t, func(t *testing.T) { outlive(newWorld(t, outer, inner), m, result) })
 					})
 				}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -24,37 +25,71 @@ type work = func(context.Context) error
 // way runs fn under the class g. It returns nil if and only if its caller, client or record would
 // take the work for done.
 type way struct {
-	name string
-	run  func(ctx context.Context, w *world, g *guard.Guard, fn work) error
+	name     string
+	run      func(ctx context.Context, w *world, g *guard.Guard, fn work) error
+	overtime time.Duration // It is the time of guard.RunToCompletion that run gives to g.
 }
 
-var ways = []way{
-	{"Do", func(ctx context.Context, _ *world, g *guard.Guard, fn work) error {
+func (y way) String() string {
+	if y.overtime == 0 {
+		return y.name
+	}
+	return fmt.Sprintf("%s with RunToCompletion(%v)", y.name, y.overtime)
+}
+
+// finishesAlone reports whether all its work fits into the time that it gets after its caller has ended.
+func (y way) finishesAlone() bool { return y.overtime == ampleOvertime }
+
+const (
+	ampleOvertime = time.Hour
+	shortOvertime = time.Minute // No step can finish in it, even if both calls add it.
+)
+
+var ways = slices.Concat(
+	plainWays,
+	withOvertime(ampleOvertime, "Do", "All", "OncePer", "Remember", "job", "tracked httpguard.New", "tracked gRPC"),
+	withOvertime(shortOvertime, "job", "httpguard.New"),
+)
+
+// withOvertime returns the plain ways of these names with guard.RunToCompletion(d).
+func withOvertime(d time.Duration, names ...string) (chosen []way) {
+	for _, name := range names {
+		plain := plainWays[slices.IndexFunc(plainWays, func(y way) bool { return y.name == name })]
+		run := func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
+			return plain.run(ctx, w, g.With(guard.RunToCompletion(d)), fn)
+		}
+		chosen = append(chosen, way{name: name, run: run, overtime: d})
+	}
+	return chosen
+}
+
+var plainWays = []way{
+	{name: "Do", run: func(ctx context.Context, _ *world, g *guard.Guard, fn work) error {
 		return guard.Do(ctx, g.Name("x"), fn)
 	}},
-	{"All", func(ctx context.Context, _ *world, g *guard.Guard, fn work) error {
+	{name: "All", run: func(ctx context.Context, _ *world, g *guard.Guard, fn work) error {
 		return guard.All(ctx, []guard.Name{g.Name("x"), g.Name("y")}, fn)
 	}},
-	{"Lead", func(ctx context.Context, _ *world, g *guard.Guard, fn work) error {
+	{name: "Lead", run: func(ctx context.Context, _ *world, g *guard.Guard, fn work) error {
 		return guard.Lead(ctx, g.Name("x"), fn)
 	}},
-	{"OncePer", oncePer},
-	{"Remember", func(ctx context.Context, _ *world, g *guard.Guard, fn work) error {
+	{name: "OncePer", run: oncePer},
+	{name: "Remember", run: func(ctx context.Context, _ *world, g *guard.Guard, fn work) error {
 		_, err := guard.Remember(ctx, g.Name("x"), day, func(ctx context.Context) (int, error) { return 1, fn(ctx) })
 		return err
 	}},
-	{"job", runJob()},
-	{"httpguard.New", func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
+	{name: "job", run: runJob()},
+	{name: "httpguard.New", run: func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
 		return w.serve(ctx, lockRoute(g), fn)
 	}},
-	{"tracked httpguard.New", func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
+	{name: "tracked httpguard.New", run: func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
 		return w.serve(ctx, func(h http.Handler) http.Handler { return httpguard.Track(g)(lockRoute(g)(h)) }, fn)
 	}},
-	{"Idempotent", func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
+	{name: "Idempotent", run: func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
 		return w.serve(ctx, httpguard.Idempotent(g, httpguard.Header("User"), day), fn)
 	}},
-	{"gRPC", callMethod},
-	{"tracked gRPC", func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
+	{name: "gRPC", run: callMethod},
+	{name: "tracked gRPC", run: func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
 		_, err := grpcguard.TrackUnary(g)(ctx, nil, nil, func(ctx context.Context, _ any) (any, error) { return nil, callMethod(ctx, w, g, fn) })
 		return err
 	}},

@@ -69,9 +69,10 @@ type world struct {
 	cancel                  context.CancelFunc
 	body                    string // A handler that has finished writes it, unless it is empty.
 
-	panics   atomic.Bool // The step that is running panics at its end.
-	cutShort atomic.Bool // Some work has returned unfinished.
-	finished sync.Map    // It has the label of each class whose work has run to its end.
+	panics       atomic.Bool // The step that is running panics at its end.
+	cutShort     atomic.Bool // Some work has returned unfinished.
+	stepCutShort atomic.Bool // That of an inner call has.
+	finished     sync.Map    // It has the label of each class whose work has run to its end.
 }
 
 func newWorld(t *testing.T, outer, inner way) *world {
@@ -125,17 +126,19 @@ func (w *world) judged(ctx context.Context, by way, g *guard.Guard, fn work) err
 		return fn(ctx)
 	})
 	_, finished := w.finished.Load(g.Label())
-	assert.True(w, err != nil || finished, "%s reports unfinished work of %q as a success", by.name, g.Label())
+	assert.True(w, err != nil || finished, "%s reports unfinished work of %q as a success", by, g.Label())
 	return err
 }
 
 func (w *world) step(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
+		w.stepCutShort.Store(true)
 		return ctx.Err()
 	case <-time.After(5 * time.Minute):
 	}
 	if w.panics.Load() {
+		w.stepCutShort.Store(true)
 		panic("a bug")
 	}
 	return nil
