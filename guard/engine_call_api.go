@@ -19,6 +19,14 @@ func (c *call) currentLease() Lease {
 	return c.lease
 }
 
+// workContext returns the context for the user's function.
+func (c *call) workContext() context.Context {
+	if c.overtime != nil {
+		return c.overtime.ctx
+	}
+	return (*work)(c)
+}
+
 // lostError says why c's lease is over.
 func (c *call) lostError() error {
 	if err := context.Cause(c.workContext()); errors.Is(err, ErrLost) {

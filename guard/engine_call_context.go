@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard/internal/waiters"
+	"github.com/holdfast-go/holdfast/internal/runs"
 	"github.com/holdfast-go/holdfast/internal/scope"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
@@ -37,7 +38,7 @@ func (w *work) Value(key any) any {
 		return c.isUnderLostLease()
 	case key == (scope.GaveUpKey{}):
 		return &c.gaveUp
-	case key == (scope.WithoutOvertimeKey{}):
+	case key == (runs.WithoutOvertimeKey{}):
 		return w
 	case key == [0]fence.Grant{} && c.token() != 0 && c.plan.group == nil:
 		if c.fenced.Load() == nil {

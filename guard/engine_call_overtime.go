@@ -86,14 +86,6 @@ func (o *overtime) end(cause error) {
 	o.stopDeadline()
 }
 
-// workContext returns the context for the user's function.
-func (c *call) workContext() context.Context {
-	if c.overtime != nil {
-		return c.overtime.ctx
-	}
-	return (*work)(c)
-}
-
 // stopWork ends both contexts of work that has begun. Guard.mu is held.
 func (c *call) stopWork(cause error) {
 	if c.overtime != nil {

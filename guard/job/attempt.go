@@ -12,7 +12,6 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/runs"
-	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // amendment is a record that could not be saved. It is still right if the replica gets the lock
@@ -28,7 +27,7 @@ func (a *amendment) fits(stored record) bool {
 
 // hold is everything that happens under the lock. work is the context that the lock has provided.
 func (r *replica) hold(work context.Context, decide func(record, time.Time) (decision, error)) result {
-	ctx := scope.WithoutOvertime(work)
+	ctx := runs.WithoutOvertime(work)
 	overrun := time.NewTimer(r.about.MaxHold - min(r.about.MaxHold/4, 2*time.Second))
 	defer overrun.Stop()
 	if r.about.MaxHold == 0 {
@@ -61,7 +60,7 @@ func (r *replica) hold(work context.Context, decide func(record, time.Time) (dec
 // attempt saves the start, calls the job's function and saves the outcome. guard.RunToCompletion applies only once
 // the start is saved, so the function does not begin for a caller that has left by then.
 func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.Time) result {
-	begun, err := r.start(scope.WithoutOvertime(ctx), d)
+	begun, err := r.start(runs.WithoutOvertime(ctx), d)
 	if err != nil {
 		return result{err: err}
 	}

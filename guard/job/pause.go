@@ -8,7 +8,6 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/runs"
-	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // Pause stops all replicas from running the job until [Resume]. It waits for a run in progress as
@@ -67,7 +66,7 @@ func edit(ctx context.Context, n guard.Name, change func(d *decision, label stri
 		return err
 	}
 	return doOnJob(ctx, n, func(work context.Context) error {
-		ctx := scope.WithoutOvertime(work) // No function of the user's runs here.
+		ctx := runs.WithoutOvertime(work) // No function of the user's runs here.
 		rec, err := r.load(ctx)
 		if err != nil {
 			return err

@@ -9,7 +9,6 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/runs"
-	"github.com/holdfast-go/holdfast/internal/scope"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 	"github.com/holdfast-go/holdfast/retry"
 )
@@ -227,7 +226,7 @@ func doLocked(ctx context.Context, n guard.Name, fn func(context.Context) error)
 
 // doOnRecord is doLocked for work that runs no function of the user's, and so ignores guard.RunToCompletion.
 func doOnRecord(ctx context.Context, n guard.Name, fn func(context.Context) error) error {
-	return doLocked(ctx, n, func(work context.Context) error { return fn(scope.WithoutOvertime(work)) })
+	return doLocked(ctx, n, func(work context.Context) error { return fn(runs.WithoutOvertime(work)) })
 }
 
 // waitingFor returns n with a wait of d, which no schedule of the program ends early or sleeps through.

@@ -54,19 +54,6 @@ func NoteGaveUp(ctx context.Context) {
 	}
 }
 
-// WithoutOvertimeKey is the key under which package guard answers [WithoutOvertime].
-type WithoutOvertimeKey struct{ Key }
-
-// WithoutOvertime returns the context that work under a lock would have got without guard.RunToCompletion. It is for
-// the library's own requests before the user's function, or without one. work must be the very context that the work
-// has got, since anything that was added to it is left out.
-func WithoutOvertime(work context.Context) context.Context {
-	if ctx, ok := work.Value(WithoutOvertimeKey{}).(context.Context); ok {
-		return ctx
-	}
-	return work
-}
-
 type requestKey struct{ Key }
 
 // WithRequest returns a context whose work a shutdown reports under the given route or method. The name may be

@@ -86,6 +86,7 @@ func Idempotent(locks *guard.Guard, caller Key, keep time.Duration, opts ...Opti
 	if keep < time.Second || keep > 366*24*time.Hour {
 		panic(fmt.Sprintf("httpguard: Idempotent: keep is %v: want 1s to 366 days", keep))
 	}
+	locks = locks.With(guard.RunToCompletion(0)) // The lock of a key guards only its record.
 	newRoute := routes(locks, idempotencyKey(caller), append([]Option{ReadAhead(1 << 20)}, opts...))
 	consumedOn := new(sync.Map) // Some routers, such as gorilla/mux, apply a middleware again for each request.
 	return func(next http.Handler) http.Handler {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/internal/scope"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -211,8 +210,7 @@ func (c *claim) persist(outcome *record) error {
 	c.release()
 	for err != nil && !hopeless(err) && ctx.Err() == nil {
 		time.Sleep(storeWait / 8)
-		err = guard.Do(ctx, c.name, func(work context.Context) error {
-			ctx := scope.WithoutOvertime(work)
+		err = guard.Do(ctx, c.name, func(ctx context.Context) error {
 			// If the record has expired or was lost, another request may have claimed the key.
 			if current, err := c.load(ctx); err != nil || current != nil && current.Claim != c.id {
 				return err

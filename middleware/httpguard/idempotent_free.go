@@ -65,9 +65,8 @@ func FreeKey(ctx context.Context, locks *guard.Guard, key string, caller ...stri
 	if err != nil {
 		return false, fmt.Errorf("%w: FreeKey: %s", guard.ErrInvalid, err.Error())
 	}
-	name := locks.Name(parts...).Wait(0)
-	return guard.Value(ctx, name, func(work context.Context) (bool, error) {
-		ctx := scope.WithoutOvertime(work) // No function of the user's runs here.
+	name := locks.With(guard.RunToCompletion(0)).Name(parts...).Wait(0) // No function of the user's runs here.
+	return guard.Value(ctx, name, func(ctx context.Context) (bool, error) {
 		_, found, err := guard.Load[record](ctx, name)
 		if !found {
 			return false, err

@@ -32,9 +32,9 @@ var (
 	// engineAPI is what the other files use of the engine, beside constants, engine.go and engine_call_api.go.
 	// None of it needs a mutex or gives access to one.
 	engineAPI = strings.Fields(`
-		acquire runUnder trackWork callOf enclosing originKey originOf work
+		acquire runUnder trackWork callOf enclosing originKey originOf
 		call call.run call.term call.token call.report call.noteEnd call.innerCause call.reachedMaxHold
-		demand.ctx demand.guard demand.name demand.plan
+		demand.guard demand.name demand.plan
 		core newCore core.offerRecheck core.begun core.hasSaved core.health core.retryRequest
 		core.store safeStore.Store safeStore.Acquire safeStore.Renew safeStore.Release
 		core.close core.shutdown core.beginDrain core.keepTracking core.closed core.closedFor core.isSealed`)
