@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -436,4 +437,40 @@ func TestAValueFromOvertimeIsCachedInSpiteOfAShortOutage(t *testing.T) {
 			assert.Equal(t, 1, got)
 		}
 	})
+}
+
+func TestWorkThatReachesItsMaxHoldInOvertimeKeepsItsTroublesToItself(t *testing.T) {
+	insideWork(t, 0, func(around context.Context, t *testing.T, g *guard.Guard, store *faults) {
+		n := g.With(withExtraTime, guard.MaxHold(10*time.Second)).Name("x")
+		require.ErrorIs(t, guard.Do(callerLeavingAfter(around, time.Second), n, func(ctx context.Context) error {
+			meetOutage(ctx, t, store, g.Name("optional"))
+			return untilDone(ctx)
+		}), guard.ErrLost)
+		assert.Equal(t, guard.Failed, guard.Classify(around, errWork))
+	})
+}
+
+func TestOncePerRecordsARunFromOvertimeInSpiteOfAShortOutage(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := &unwritable{Store: memstore.New()}
+		n := newGuard(t, store, withExtraTime).Name("x")
+		time.AfterFunc(10*time.Second, func() { store.recovered.Store(true) })
+		ran, err := guard.OncePer(callerLeavingAfter(t.Context(), time.Second), n, time.Hour, workFor(2*time.Second))
+		require.NoError(t, err)
+		assert.True(t, ran)
+		assert.False(t, ranNow(t, n, time.Hour), "without the record, the next call would get an error")
+	})
+}
+
+// unwritable is a store that saves one value, and then none until it has recovered.
+type unwritable struct {
+	*memstore.Store
+	hasSaved, recovered atomic.Bool
+}
+
+func (s *unwritable) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.Version, error) {
+	if s.hasSaved.Swap(true) && !s.recovered.Load() {
+		return guard.Version{}, broken()
+	}
+	return s.Store.Save(ctx, l, v)
 }

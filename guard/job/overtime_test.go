@@ -140,10 +140,12 @@ func TestTheRequestsBeforeAFunctionOrWithoutOneGetNoOvertime(t *testing.T) {
 		"RunNow": func(ctx context.Context, n guard.Name) error { return job.RunNow(ctx, n, succeed) },
 	} {
 		afterOneRun(t, name, func(t *testing.T, f *fleet) {
-			m := f.member(withOvertime)
-			time.AfterFunc(2*time.Second, func() { m.cut.Store(false) })
+			const outage = 10 * time.Second
+			m, began := f.member(withOvertime), time.Now()
+			time.AfterFunc(outage, func() { m.cut.Store(false) })
 			n := m.name.With(guard.Observe(cutAtGrant{f, m}))
 			require.ErrorIs(t, call(cancelledAfter(t, time.Second), n), context.Canceled)
+			assert.Less(t, time.Since(began), outage)
 			assert.Equal(t, job.Succeeded, f.status().State)
 			assert.Equal(t, []string{"01:00 succeeded 1"}, f.history())
 		})
