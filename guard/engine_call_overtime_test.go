@@ -258,7 +258,7 @@ func TestExtendNamesALossInOvertime(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		require.NoError(t, store.Lose(n))
 		var lost *guard.LostError
-		assert.ErrorAs(t, lock.Extend(t.Context()), &lost)
+		require.ErrorAs(t, lock.Extend(t.Context()), &lost)
 		assert.ErrorIs(t, lock.Release(), lost)
 	})
 }
