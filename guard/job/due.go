@@ -61,13 +61,14 @@ func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.C
 	return ran, r.verdict(rec, r.calendar.previous(target))
 }
 
-// finalRecord reads the record once more. That is impossible after a run that has outlasted ctx, as one with
-// guard.RunToCompletion may, so the record that has ended the call stands in.
+// finalRecord reads the record once more. If ctx ends before that is done, as it may during a run with
+// guard.RunToCompletion, the record that has settled the call stands in.
 func (r *replica) finalRecord(ctx context.Context) (record, error) {
-	if ctx.Err() != nil && r.settled.Job != nil {
+	rec, err := r.load(ctx)
+	if callerLeft := err != nil && ctx.Err() != nil; callerLeft && r.settled.Job != nil {
 		return r.settled, nil
 	}
-	return r.load(ctx)
+	return rec, err
 }
 
 // intended returns the store's time of the call, or the due time that the caller is a little early for.

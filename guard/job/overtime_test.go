@@ -120,6 +120,29 @@ func TestAFunctionDoesNotBeginForACallerThatHasLeftWhileItsStartWasSaved(t *test
 	}
 }
 
+// leavingAtEnd is an observer that cuts a member's link once its lock is released, and ends the caller a second later.
+type leavingAtEnd struct {
+	*fleet
+	member *member
+	leave  func()
+}
+
+func (o leavingAtEnd) End(context.Context, guard.Outcome) {
+	o.member.cut.Store(true)
+	time.AfterFunc(time.Second, o.leave)
+}
+
+func TestRequireSuccessIsMetIfTheCallerLeavesDuringTheLastRead(t *testing.T) {
+	afterOneRun(t, "RunDue", func(t *testing.T, f *fleet) {
+		ctx, leave := context.WithCancel(t.Context())
+		m := f.member(withOvertime)
+		ran, err := job.RunDue(ctx, m.name.With(guard.Observe(leavingAtEnd{f, m, leave})), hourly, succeed, job.RequireSuccess())
+		require.NoError(t, err)
+		assert.True(t, ran)
+		assert.Error(t, ctx.Err(), "the read has lasted until the caller left")
+	})
+}
+
 // cutAtGrant is an observer that makes the store unreachable once a member has the lock.
 type cutAtGrant struct {
 	*fleet

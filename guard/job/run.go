@@ -14,7 +14,7 @@ import (
 // of the schedule, and is the same for all attempts of a run. A new job starts with the next due time.
 //
 // fn's context ends with ctx, when the lock is lost, and when [guard.Guard.Shutdown] runs out of
-// time. With [guard.RunToCompletion], a run that has begun outlasts ctx by that option's time.
+// time. With [guard.RunToCompletion], a run whose start is recorded outlasts ctx by that option's time.
 // [guard.Classify] decides whether the run has succeeded, failed or was interrupted; nil always
 // means success. [guard.MaxHold] ends a run as failed, without a retry. The wait limits of n do not
 // apply. fn cannot [guard.Save] under n, where the record is.

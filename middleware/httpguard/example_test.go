@@ -122,7 +122,8 @@ func authenticated(next http.Handler) http.Handler {
 // A route that streams keeps its lock, and renews it, for as long as the stream
 // lasts. It ends when the client leaves or the lease is lost: r.Context() tells.
 func Example_stream() {
-	lock := httpguard.New(ordersClass(), httpguard.PathValue("tenant"))
+	streams := ordersClass().With(guard.RunToCompletion(0)) // Otherwise the stream would outlast its client.
+	lock := httpguard.New(streams, httpguard.PathValue("tenant"))
 	mux := http.NewServeMux()
 	mux.Handle("GET /tenants/{tenant}/events", lock(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")

@@ -18,8 +18,8 @@ type exchange struct {
 	before  http.Header   // It is the header as the handler found it.
 	out     writer
 
-	ran, aborted, undisturbed bool
-	unfinished                *unfinishedError
+	ran, aborted, shielded bool
+	unfinished             *unfinishedError
 }
 
 func (m *route) newExchange(w http.ResponseWriter, r *http.Request, body io.ReadCloser) *exchange {
@@ -48,7 +48,7 @@ func (x *exchange) run(ctx context.Context) error {
 	}()
 	x.aborted = x.route.run(x.out.expose(), inner)
 	returned = true
-	x.unfinished, x.undisturbed = x.out.unfinished(), x.out.undisturbed()
+	x.unfinished, x.shielded = x.out.unfinished(), x.out.wasShielded()
 	if x.unfinished != nil {
 		return x.unfinished.cause // Work around the route must not take a deadline for a lost lock.
 	}
@@ -73,7 +73,7 @@ func (x *exchange) answer(err error) {
 		out.breakOff()
 	case err == nil:
 		out.end()
-		noteFinished(out.ResponseWriter, x.request, x.undisturbed)
+		noteFinished(out.ResponseWriter, x.request, x.shielded)
 	case out.hijacked, out.status >= http.StatusInternalServerError: // Such a status promises nothing.
 		out.end()
 	default:

@@ -131,7 +131,7 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		m.refuse(w, r, body, err)
 	case earlier != nil:
 		earlier.replay(r.Context(), w)
-		noteFinished(w, r, true)
+		noteFinished(w, r, false)
 	default:
 		m.serveFirst(w, r, body, c)
 	}
@@ -173,7 +173,7 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 	if aborted := m.run(out, inner); aborted {
 		out.out.breakOff()
 	}
-	unknown, undisturbed := out.out.unstorable(), out.out.undisturbed()
+	unknown, shielded := out.out.unstorable(), out.out.wasShielded()
 	answeredElsewhere := out.out.failed() || out.out.bypassed()
 	free := unknown == nil && !answeredElsewhere && m.freesKey(out, lost.Load())
 	returned = true
@@ -191,7 +191,7 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 		c.finish(c.completed(out.response()))
 	}
 	out.send()
-	noteFinished(w, r, undisturbed)
+	noteFinished(w, r, shielded)
 }
 
 // withoutHangUp returns a context that ends with work, at the deadline of the request, and when a

@@ -30,15 +30,17 @@ func enclosing(ctx context.Context, w http.ResponseWriter) *writer {
 	return outer
 }
 
-// undisturbed reports whether the handler that has just returned has run to its end with a live context, be it its own
-// or that of a lock inside.
-func (w *writer) undisturbed() bool { return !w.ended() || w.finished.Load() }
+// wasShielded reports whether guard.RunToCompletion, on this lock or on one inside, has kept the end of the request
+// from the handler that has just returned.
+func (w *writer) wasShielded() bool {
+	return w.finished.Load() || scope.HasOvertime(w.ctx) && !w.ended()
+}
 
 // noteFinished tells the middlewares outside that the response in w is that of a handler which has finished.
-// They cannot see that if the Guard has cancelled the request since, for example during the release. Nor can they if
-// the request has ended and left the handler undisturbed, as it does under guard.RunToCompletion.
-func noteFinished(w http.ResponseWriter, r *http.Request, undisturbed bool) {
-	outlastedRequest := undisturbed && ended(r.Context())
+// They cannot see that if the Guard has cancelled the request since, for example during the release, or if the handler
+// was shielded from any other end of the request.
+func noteFinished(w http.ResponseWriter, r *http.Request, shielded bool) {
+	outlastedRequest := shielded && ended(r.Context())
 	if !outlastedRequest && !cancelledByGuard(r.Context()) {
 		return
 	}

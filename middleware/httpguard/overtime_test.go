@@ -83,14 +83,33 @@ func (s slowToRelease) Release(ctx context.Context, l guard.Lease) error {
 	return s.Store.Release(ctx, l)
 }
 
-func TestADeadlineDuringTheReleaseLeavesASilentHandlerFinished(t *testing.T) {
+// Without the option the outcome stays unknown, since a middleware between the two may have met that deadline.
+func TestADeadlineDuringTheReleaseLeavesASilentHandlerFinishedOnlyWithOvertime(t *testing.T) {
+	for overtime, want := range map[time.Duration]int{time.Minute: http.StatusOK, 0: http.StatusInternalServerError} {
+		t.Run(overtime.String(), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				orders, err := guard.New(slowToRelease{memstore.New()}, guard.RunToCompletion(overtime))
+				require.NoError(t, err)
+				user := httpguard.Header("User")
+				h := httpguard.Idempotent(inMemory(t), user, time.Hour)(httpguard.New(orders, user)(silentFor(0)))
+				answers(t, h, paymentWithin(t, 100*time.Millisecond), want)
+				answers(t, h, payment(), want)
+			})
+		})
+	}
+}
+
+func TestWithOvertimeOnTheInnerOfTwoLocksBothWaitsEndWithTheRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		orders, err := guard.New(slowToRelease{memstore.New()})
+		g, user := inMemory(t), httpguard.Header("User")
+		orders := g.Class("order", minuteOfOvertime)
+		holder, err := guard.Acquire(t.Context(), orders.Name("ann"))
 		require.NoError(t, err)
-		user := httpguard.Header("User")
-		h := httpguard.Idempotent(inMemory(t), user, time.Hour)(httpguard.New(orders, user)(silentFor(0)))
-		answers(t, h, paymentWithin(t, 100*time.Millisecond), http.StatusOK)
-		answers(t, h, payment(), http.StatusOK)
+		defer holder.Release()
+		began := time.Now()
+		h := httpguard.New(g.Class("account"), user)(httpguard.New(orders, user)(unreached(t)))
+		answers(t, h, paymentWithin(t, time.Second), http.StatusConflict)
+		assert.Less(t, time.Since(began), time.Second)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"time"
 
 	"github.com/labstack/echo/v4"
 
@@ -17,7 +18,7 @@ import (
 
 func Example() {
 	locks, _ := guard.New(memstore.New())
-	lock := httpguard.New(locks.Class("order"), httpguard.Int("id"))
+	lock := httpguard.New(locks.Class("order", guard.RunToCompletion(time.Minute)), httpguard.Int("id"))
 
 	e := echo.New()
 	e.POST("/orders/:id/pay", func(c echo.Context) error {

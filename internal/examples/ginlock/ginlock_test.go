@@ -23,7 +23,7 @@ import (
 
 func Example() {
 	locks, _ := guard.New(memstore.New())
-	lock := httpguard.New(locks.Class("order"), httpguard.Int("id"))
+	lock := httpguard.New(locks.Class("order", guard.RunToCompletion(time.Minute)), httpguard.Int("id"))
 
 	gin.SetMode(gin.ReleaseMode)
 	g := gin.New()

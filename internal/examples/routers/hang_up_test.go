@@ -111,15 +111,17 @@ func TestAnErrorThatIsSwallowedAfterTheDeadlineIsNoSuccess(t *testing.T) {
 	swallow := func(next echo.HandlerFunc) echo.HandlerFunc {
 		return func(c echo.Context) error { _ = next(c); return nil }
 	}
-	synctest.Test(t, func(t *testing.T) {
-		got := postWithDeadline(t, memstore.New(), 0, func(m middlewares) http.Handler {
-			user := httpguard.Header("User")
-			cutShort := func(c echo.Context) error {
-				query(c.Request().Context())
-				return c.Request().Context().Err()
-			}
-			return behindEcho(cutShort, echo4guard.Idempotent(m.locks, user, time.Hour), swallow, echo4guard.New(m.locks, user))
+	cutShort := func(c echo.Context) error {
+		query(c.Request().Context())
+		return c.Request().Context().Err()
+	}
+	route := func(m middlewares) http.Handler {
+		user := httpguard.Header("User")
+		return behindEcho(cutShort, echo4guard.Idempotent(m.locks, user, time.Hour), swallow, echo4guard.New(m.locks, user))
+	}
+	for _, overtime := range []time.Duration{0, exportTakes / 2} {
+		synctest.Test(t, func(t *testing.T) {
+			assert.Equal(t, http.StatusInternalServerError, postWithDeadline(t, memstore.New(), overtime, route).status, overtime)
 		})
-		assert.Equal(t, http.StatusInternalServerError, got.status)
-	})
+	}
 }
