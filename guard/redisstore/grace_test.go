@@ -67,6 +67,15 @@ func TestRestartGrace(t *testing.T) {
 	require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))
 }
 
+// The waiter brings the ticket of a queue that the restart has lost.
+func TestTheQueueExpiresIfItsOnlyWaiterMeetsTheRestartGrace(t *testing.T) {
+	t.Parallel()
+	l := newLua(t)
+	const graceSeconds = 1 << 30
+	assert.Regexp(t, "^U ", l.stand(l.x, 1000, 0, l.channel(l.x), l.now, "", graceSeconds))
+	l.about(6000, leaseKey(l.name)+":q")
+}
+
 func TestRenewPromisesNoMoreThanTheRestartGraceCovers(t *testing.T) {
 	t.Parallel()
 	rdb := redistest.Shared(t).Client(t)

@@ -184,6 +184,16 @@ func TestScriptBreak(t *testing.T) {
 		assert.Equal(t, "N", l.run("break", l.keys(""), "", "", first))
 		assert.Equal(t, second, l.lease())
 	})
+	t.Run("leaves a value that another program has set meanwhile", func(t *testing.T) {
+		t.Parallel()
+		l := newLua(t)
+		for _, foreign := range []string{"", "x", "x|"} {
+			l.set(leaseKey(l.name), foreign, time.Minute)
+			assert.Equal(t, "N", l.run("break", l.keys(l.x), l.x, "", ""), "a lease was seen, and %q is there", foreign)
+			assert.Equal(t, "N", l.run("break", l.keys(""), "", "", "=result"), "a result was seen, and %q is there", foreign)
+			l.about(60_000, leaseKey(l.name))
+		}
+	})
 }
 
 func TestOnlyAListNeedsAnotherRight(t *testing.T) {

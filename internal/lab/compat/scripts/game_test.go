@@ -69,12 +69,25 @@ func (g *game) playRound() {
 	for range 2 + g.random.IntN(4) {
 		g.clients = append(g.clients, g.newClient())
 	}
-	moves := requests
-	if g.oneIn(2) {
-		moves = requestsAndFaults
-	}
+	hasFaults := g.oneIn(2)
 	for range stepsPerRound {
-		g.play(moves)
+		if hasFaults {
+			g.play(requestsAndFaults)
+		} else {
+			g.play(requests)
+			g.requireExpiries()
+		}
+	}
+}
+
+// requireExpiries fails if the last step has left a key of a lock that would never expire.
+func (g *game) requireExpiries() {
+	for _, line := range g.keys {
+		fields := strings.Fields(line)
+		key, ttlMs := fields[0], fields[2]
+		if strings.HasPrefix(key, "lock:") && ttlMs == "-1" {
+			g.t.Fatalf("seed %d: %s has no expiry after:\n%s", seeded.Seed(), key, strings.Join(g.history, "\n"))
+		}
 	}
 }
 

@@ -82,6 +82,8 @@ func (g *game) acquireOrQueue() {
 		ticket = ""
 	case g.oneIn(10):
 		ticket = ""
+	case !g.redlock && g.oneIn(10): // The waiter has lost its subscription.
+		channel = ""
 	}
 	ttlMs := pick(g, c.ttlMs, c.ttlMs, c.ttlMs, 150)
 	g.hear(c, g.run(acquireOrQueue, lockKeys(lockName, c.owner), c.owner, c.traceAndLabel, ttlMs, c.permits, channel, ticket, g.floor(), g.grace()))
