@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http/httptest"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/link"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 	"github.com/holdfast-go/holdfast/internal/testenv/tier"
@@ -122,6 +124,46 @@ func TestTryAfterIdleConnectionsWereClosed(t *testing.T) {
 	ran, err := guard.Try(t.Context(), g.Name("x"), nothing)
 	require.NoError(t, err, "the server is up, and has 1 s to answer")
 	require.True(t, ran)
+}
+
+// With Replicas, each grant is a pipeline. From go-redis 9.23 on, pipelines have a pool of their own by default.
+func TestARequestGetsPastTheClosedConnectionsOfThePipelinePool(t *testing.T) {
+	t.Parallel()
+	s := redistest.Start(t)
+	redistest.Replica(t, s)
+	p := redistest.NewProxy(t, s.Addr())
+	rdb := p.Client(t, redistest.Unhurried, func(o *redis.Options) {
+		o.PipelinePoolSize, o.PipelineReadBufferSize = 10, 64<<10
+		o.Dialer = dialLikeTLS(p.Addr())
+	})
+	store := newStore(t, rdb, redisstore.Replicas(1))
+	redisstore.AwaitReplicasFor(store, 10*time.Second)
+	acquire(t, store, request("first"))
+	var pipelines sync.WaitGroup
+	for range 10 {
+		pipelines.Go(func() {
+			_, err := rdb.Pipelined(t.Context(), func(pipe redis.Pipeliner) error {
+				return pipe.Do(t.Context(), "wait", 100, 500).Err() // It keeps the connection busy for 500 ms.
+			})
+			assert.NoError(t, err)
+		})
+	}
+	pipelines.Wait()
+	require.Greater(t, rdb.PoolStats().PipelineStats.IdleConns, rdb.PoolStats().IdleConns+2)
+
+	p.Reset()
+	acquire(t, store, request("x"))
+}
+
+// dialLikeTLS hides the socket from go-redis, which then cannot see that an idle connection was closed.
+func dialLikeTLS(address string) func(context.Context, string, string) (net.Conn, error) {
+	return func(ctx context.Context, network, _ string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return struct{ net.Conn }{conn}, nil
+	}
 }
 
 // A single renewal has to get past all closed connections, since a lease has time for only a few.

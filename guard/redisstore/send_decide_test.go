@@ -3,6 +3,7 @@ package redisstore_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -79,6 +80,26 @@ func TestAGrantThatAProxyReportsAsAnErrorIsReusedOrReleased(t *testing.T) {
 		require.ErrorIs(t, guard.Do(t.Context(), g.Name("x").Wait(wait), nothing), want)
 		require.NoError(t, g.Close(t.Context()))
 		assert.Empty(t, value(t, server, leaseKey("x")))
+	}
+}
+
+func TestAGrantWhoseAnswerCannotBeParsedIsReleased(t *testing.T) {
+	t.Parallel()
+	for name, permits := range map[string][]guard.Option{"exclusive": nil, "permit": {guard.AtMost(2)}} {
+		t.Run(name, func(t *testing.T) {
+			server := backend(t)
+			proxy := scriptProxy(t, func(_ string, args []any) (string, error) {
+				text, err := server.Do(context.Background(), args...).Text()
+				if strings.HasPrefix(text, "G ") {
+					return "OK", nil
+				}
+				return text, err
+			})
+			g := newGuard(t, redistest.ClientAt(t, proxy, redistest.Unhurried), guard.TTL(time.Hour)).With(permits...)
+			require.ErrorIs(t, guard.Do(t.Context(), g.Name("x").Wait(0), unreached(t)), guard.ErrUnavailable)
+			require.NoError(t, g.Close(t.Context()))
+			assert.Zero(t, server.Exists(t.Context(), leaseKey("x")).Val())
+		})
 	}
 }
 
