@@ -122,27 +122,41 @@ func (c *call) lostAtRelease(l *Lease, err error) *LostError {
 		lost.Reason, lost.Err = known.Reason, known.Err
 	}
 	ranOut := l.Value == "" && !time.Now().Before(c.term.Until())
-	if ranOut || errors.Is(err, errRepeated) {
-		overlapped := lost.Reason == LostTaken && c.takenDuringWork(l)
-		if !overlapped {
-			return nil
-		}
+	mayHaveEndedAfterWork := ranOut || errors.Is(err, errRepeated)
+	if mayHaveEndedAfterWork && !c.takenDuringWork(l, lost.Reason, err) {
+		return nil
 	}
 	c.report(Event{Kind: Lost, Token: lost.Token, Err: lost})
 	return lost
 }
 
+// overlapError is the error of a release on a store that can look for a second holder itself. Redis can also see one
+// that has left, which an Inspector does not show.
+type overlapError interface {
+	error
+	TakenBefore(ctx context.Context, t time.Time) (bool, error)
+}
+
 // takenDuringWork reports whether the store shows a later holder that came in before c's work ended. It asks once,
-// within the time limit of the release.
-func (c *call) takenDuringWork(l *Lease) bool {
+// within the time limit of the release, which has failed with err.
+func (c *call) takenDuringWork(l *Lease, reason string, err error) (taken bool) {
+	ended := c.began.Add(c.ended)
+	ctx, cancel := context.WithDeadline(c.values(), ended.Add(c.releaseLimit(l, ended)))
+	defer cancel()
+	if overlap, ok := errors.AsType[overlapError](err); ok {
+		callSafely("the store", func() { taken, _ = overlap.TakenBefore(ctx, ended) }) // Without an answer there is no proof.
+		return taken
+	}
+	return reason == LostTaken && c.heldByAnotherBefore(ctx, ended)
+}
+
+// heldByAnotherBefore reports whether the store has a later holder than c that came in before ended.
+func (c *call) heldByAnotherBefore(ctx context.Context, ended time.Time) bool {
 	inspector, canInspect := As[Inspector](c.guard.store)
 	ages, statesTolerance := As[interface{ AgeTolerance() time.Duration }](c.guard.store)
 	if !canInspect || !statesTolerance {
 		return false
 	}
-	ended := c.began.Add(c.ended)
-	ctx, cancel := context.WithDeadline(c.values(), ended.Add(c.releaseLimit(l, ended)))
-	defer cancel()
 	var holders []State
 	var tolerance time.Duration
 	callSafely("the store", func() {

@@ -24,7 +24,7 @@ end
 
 -- The fence
 
--- The highest token so far is the first token of the last grant. Each of these is 0 if it is not stored.
+-- A grant stores its first token as the highest so far, and renew.lua may raise that. Each is 0 if it is not stored.
 local storedFence = redis.call('GET', KEYS[2]) or 0
 local highestToken, contendedUntilMs = tonumber(storedFence), 0
 if not highestToken then
