@@ -2,8 +2,6 @@ package redisstore_test
 
 import (
 	"context"
-	"fmt"
-	"os"
 	"runtime/pprof"
 	"strings"
 	"testing"
@@ -46,16 +44,6 @@ func (c watchedClient) connect(t *testing.T) *redistest.Proxy {
 func (c watchedClient) lock(t *testing.T) error {
 	t.Helper()
 	return guard.Do(t.Context(), c.guard.Name(newOwner()).Wait(25*time.Second), nothing)
-}
-
-func TestTheTestsUseTheOptionsForSentinelThatTheManualGives(t *testing.T) {
-	t.Parallel()
-	page, err := os.ReadFile("../../docs/stores/redis.md")
-	require.NoError(t, err)
-	var o redis.FailoverOptions
-	redistest.AsInTheManual(&o)
-	assert.Contains(t, string(page), fmt.Sprintf("\tReadTimeout: %v * time.Second, DialTimeout: %v * time.Second, MaxConcurrentDials: %d,\n})",
-		o.ReadTimeout.Seconds(), o.DialTimeout.Seconds(), o.MaxConcurrentDials))
 }
 
 func TestASilentSentinelIsReplaced(t *testing.T) {

@@ -28,7 +28,13 @@ func sentinelURL(address string) string {
 // The child ends once the lease has been renewed on primary, and must not have been ended before.
 func outlasts(t *testing.T, url string, primary *redistest.Server, trouble func()) {
 	t.Helper()
-	name, lines, gate := redistest.Unique(t), clitest.Listen(t), filepath.Join(t.TempDir(), "gate")
+	outlastsUnder(t, redistest.Unique(t), url, primary, trouble)
+}
+
+// outlastsUnder is [outlasts] with a given name of the lock.
+func outlastsUnder(t *testing.T, name, url string, primary *redistest.Server, trouble func()) {
+	t.Helper()
+	lines, gate := clitest.Listen(t), filepath.Join(t.TempDir(), "gate")
 	child := lines.Shell(fmt.Sprintf(`echo up >&9; while [ ! -e '%s' ]; do sleep 0.1; done`, gate))
 	p := clitest.Begin(t, append([]string{"--store", url, name}, child...)...)
 	require.Equal(t, "up", lines.Next())

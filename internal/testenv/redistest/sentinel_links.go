@@ -12,11 +12,6 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// AsInTheManual sets the options that the manual gives for a client behind Sentinel.
-func AsInTheManual(o *redis.FailoverOptions) {
-	o.ReadTimeout, o.DialTimeout, o.MaxConcurrentDials = 2*time.Second, 2*time.Second, 1
-}
-
 // Links connect one client to the first primary and the Sentinels of a [Watch], so that clients with
 // different troubles can share those.
 type Links struct {

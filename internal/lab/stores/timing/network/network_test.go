@@ -21,6 +21,8 @@ type network struct {
 	stale    int           // Connections before this number end when their client uses them.
 	login    time.Duration // A new connection passes nothing for this long.
 	dialing  time.Duration // [network.dial] takes this long.
+
+	lost sync.Map // Its keys are the addresses of the links to lost hosts, which never answer [network.dial].
 }
 
 // to returns the addresses of new links from one client to each of its hosts.
@@ -41,6 +43,9 @@ func (n *network) dial(ctx context.Context, address string, timeout time.Duratio
 	n.mu.Lock()
 	dialing := n.dialing
 	n.mu.Unlock()
+	if _, isLost := n.lost.Load(address); isLost {
+		<-ctx.Done()
+	}
 	select {
 	case <-time.After(dialing):
 	case <-ctx.Done():
@@ -130,12 +135,25 @@ func (n *network) delayDials(d time.Duration) {
 	n.dialing = d
 }
 
+// lose silences the host behind l for good, as if it had lost power.
+func (n *network) lose(l *link.Link) {
+	n.lost.Store(l.Addr(), nil)
+	l.Stall()
+}
+
+// loseHost is [network.lose] for the host that has this position among those of each client.
+func (n *network) loseHost(position int) {
+	for _, links := range n.clients {
+		n.lose(links[position])
+	}
+}
+
 // loseHostInUse silences one host of each client for good. The others refuse new connections while they
 // choose its successor.
 func (n *network) loseHostInUse() {
 	for _, links := range n.clients {
 		lost := inUse(links)
-		lost.Stall()
+		n.lose(lost)
 		for _, other := range links {
 			if other != lost {
 				other.Refuse()

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -44,6 +45,9 @@ var processes = []process{
 	{name: "short reads", prepare: (*client).read},
 	{name: "100 leases", holds: true, prepare: func(c *client) observer { return c.hold(100) }}, // It takes the longest to prepare.
 }
+
+// busyHolders are as many as it takes to meet a fault that hits every second process.
+var busyHolders = slices.Repeat([]process{{name: "1 lease of a busy process", holds: true, prepare: (*client).holdWhileBusy}}, 7)
 
 // client is a process with the default options.
 type client struct {

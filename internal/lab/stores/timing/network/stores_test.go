@@ -22,6 +22,10 @@ type row struct {
 	failsOver  bool // Its client knows several hosts.
 	limitsDial bool // Its client has a time limit for the dial alone, and connects with [network.dial].
 
+	// findsPrimary is set if its client has to ask other servers for a new primary. Other calls can delay that search by
+	// chance, so its failover also has the [busyHolders].
+	findsPrimary bool
+
 	// cellsAtOnce is set if the server needs much of the processor. Such a row also runs alone.
 	cellsAtOnce int
 }
@@ -29,12 +33,15 @@ type row struct {
 var rows = []row{
 	{name: "Redis", pkg: "redisstore", heading: "Redis", start: startRedis, limitsDial: true},
 	{name: "Redis with TLS", pkg: "redisstore", heading: "Redis with TLS", start: startRedisWithTLS, limitsDial: true},
-	{name: "Sentinel", pkg: "redisstore", heading: "Sentinel", start: sentinelSetup{}.start, failsOver: true, limitsDial: true},
+	{
+		name: "Sentinel", pkg: "redisstore", heading: "Sentinel",
+		start: sentinelSetup{}.start, failsOver: true, limitsDial: true, findsPrimary: true,
+	},
 	{
 		name: "Sentinel with Replicas", pkg: "redisstore", heading: "Sentinel with `Replicas`",
-		start: sentinelSetup{replicas: true}.start, failsOver: true, limitsDial: true,
+		start: sentinelSetup{replicas: true}.start, failsOver: true, limitsDial: true, findsPrimary: true,
 	},
-	{name: "Cluster", pkg: "redisstore", heading: "Cluster", start: startCluster, failsOver: true, limitsDial: true},
+	{name: "Cluster", pkg: "redisstore", heading: "Cluster", start: startCluster, failsOver: true, limitsDial: true, findsPrimary: true},
 	{name: "Redlock", pkg: "redlock", heading: "Redlock", start: startRedlock, failsOver: true, limitsDial: true},
 	{name: "pgx", pkg: "pgstore", heading: "PostgreSQL", start: postgresSetup{driver: "pgx"}.start},
 	{name: "pgx with two hosts", pkg: "pgstore", heading: "PostgreSQL", start: postgresSetup{driver: "pgx", twoHosts: true}.start, failsOver: true},

@@ -98,10 +98,17 @@ func (r row) cells() (cells []cell) {
 func (c cell) String() string    { return c.row.name + "/" + c.trouble.name }
 func (c cell) isIncurable() bool { return incurable[c.String()] != "" }
 
+func (c cell) processes() []process {
+	if c.trouble.losesHost && c.row.findsPrimary {
+		return slices.Concat(busyHolders, processes)
+	}
+	return processes
+}
+
 // play lets all processes meet the trouble at the same moment, and logs the figure of each.
 func (c cell) play(t *testing.T, s server) {
-	n := &network{t: t}
-	observers := prepare(t, s, n)
+	n, processes := &network{t: t}, c.processes()
+	observers := prepare(t, s, n, processes)
 	c.trouble.begin(n, s)
 
 	figures, errs := make([]time.Duration, len(processes)), make([]error, len(processes))
@@ -138,7 +145,7 @@ func (c cell) judge(t *testing.T, p process, figure time.Duration, err error) {
 var preparing sync.Mutex
 
 // prepare starts each process on a client of its own, and returns when the trouble is due.
-func prepare(t *testing.T, s server, n *network) (observers []observer) {
+func prepare(t *testing.T, s server, n *network, processes []process) (observers []observer) {
 	preparing.Lock()
 	prepared := sync.OnceFunc(preparing.Unlock)
 	defer prepared()

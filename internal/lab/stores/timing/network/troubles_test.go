@@ -20,6 +20,7 @@ type trouble struct {
 	heading     string         // its column in the manual's table
 	appliesTo   func(row) bool // By default it applies to all rows.
 	harmsServer bool           // Its cell needs a server of its own.
+	losesHost   bool           // The clients have to turn to another host.
 
 	// begin returns at once, and the network ends the trouble by itself.
 	begin func(*network, server)
@@ -66,7 +67,7 @@ var troubles = []trouble{
 	}},
 
 	{
-		name: "failover to another host", heading: "Host lost", appliesTo: failsOver, harmsServer: true,
+		name: "failover to another host", heading: "Host lost", appliesTo: failsOver, harmsServer: true, losesHost: true,
 		begin: func(n *network, s server) { s.failOver(n) },
 	},
 
