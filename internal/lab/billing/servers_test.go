@@ -39,9 +39,11 @@ func (a access) open() (guard.Store, error) {
 	switch a.Store {
 	case "Sentinel":
 		logging.Disable()
-		return redisstore.New(redis.NewFailoverClient(&redis.FailoverOptions{
+		o := &redis.FailoverOptions{
 			MasterName: redistest.Watched, SentinelAddrs: a.Addresses, CredentialsProvider: func() (string, string) { return "app", a.password() },
-		}), redisstore.Replicas(1))
+		}
+		redistest.AsInTheManual(o)
+		return redisstore.New(redis.NewFailoverClient(o), redisstore.Replicas(1))
 	case "PostgreSQL":
 		c, err := pgx.ParseConfig("postgres://app@" + a.Addresses[0] + "/postgres?sslmode=disable")
 		if err != nil {

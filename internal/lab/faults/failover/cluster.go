@@ -38,7 +38,9 @@ func startCluster(t testing.TB, s Scenario) (coordinator, []*node) {
 }
 
 func (c *cluster) options() *redis.ClusterOptions {
-	return &redis.ClusterOptions{Addrs: slices.Clone(c.addrs), Username: user, Password: password, ClusterStateReloadInterval: time.Second}
+	o := &redis.ClusterOptions{Addrs: slices.Clone(c.addrs), Username: user, Password: password}
+	redistest.ClusterAsInTheManual(o)
+	return o
 }
 
 func (c *cluster) client() redis.UniversalClient { return redis.NewClusterClient(c.options()) }
