@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/guard/internal/overlap"
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 )
 
@@ -33,6 +34,8 @@ type call struct {
 	nest       atomic.Pointer[nest]            // It is shared with the calls inside the work, once one needs it.
 	fenced     atomic.Pointer[context.Context] // It is work with the fencing grant, once the work has asked for that.
 	progressed atomic.Bool                     // A call inside the work has begun its own work.
+
+	overlapCheck atomic.Pointer[overlap.Check] // The store may set it during a release that does not find the lease.
 
 	// The goroutine that ends the work sets these before [call.finish], and they do not change afterwards.
 	exit   exit // It says how the work has ended.

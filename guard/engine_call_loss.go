@@ -123,28 +123,21 @@ func (c *call) lostAtRelease(l *Lease, err error) *LostError {
 	}
 	ranOut := l.Value == "" && !time.Now().Before(c.term.Until())
 	mayHaveEndedAfterWork := ranOut || errors.Is(err, errRepeated)
-	if mayHaveEndedAfterWork && !c.takenDuringWork(l, lost.Reason, err) {
+	if mayHaveEndedAfterWork && !c.takenDuringWork(l, lost.Reason) {
 		return nil
 	}
 	c.report(Event{Kind: Lost, Token: lost.Token, Err: lost})
 	return lost
 }
 
-// overlapError is the error of a release on a store that can look for a second holder itself. Redis can also see one
-// that has left, which an Inspector does not show.
-type overlapError interface {
-	error
-	TakenBefore(ctx context.Context, t time.Time) (bool, error)
-}
-
 // takenDuringWork reports whether the store shows a later holder that came in before c's work ended. It asks once,
-// within the time limit of the release, which has failed with err.
-func (c *call) takenDuringWork(l *Lease, reason string, err error) (taken bool) {
+// within the time limit of the release, which has given this reason for the loss.
+func (c *call) takenDuringWork(l *Lease, reason string) (taken bool) {
 	ended := c.began.Add(c.ended)
 	ctx, cancel := context.WithDeadline(c.values(), ended.Add(c.releaseLimit(l, ended)))
 	defer cancel()
-	if overlap, ok := errors.AsType[overlapError](err); ok {
-		callSafely("the store", func() { taken, _ = overlap.TakenBefore(ctx, ended) }) // Without an answer there is no proof.
+	if check := c.overlapCheck.Load(); check != nil {
+		callSafely("the store", func() { taken, _ = (*check)(ctx, ended) }) // Without an answer there is no proof.
 		return taken
 	}
 	return reason == LostTaken && c.heldByAnotherBefore(ctx, ended)

@@ -12,25 +12,34 @@ import (
 // This file judges a repeated release that has not found its lease. Its first copy may have ended that lease, so only
 // another holder that came in before the first copy proves a loss.
 
-// missingLeaseError is the error of a release that has not found its lease. It carries the lease, so that a Guard which
-// has repeated the release itself can ask the same question as the store, whatever layers stand between the two.
-type missingLeaseError struct {
-	lost  *guard.LostError
+// missingLease is a lease that its release has not found.
+type missingLease struct {
 	store *Store
 	lease guard.Lease
+	lost  *guard.LostError
 }
 
-func (e *missingLeaseError) Error() string { return e.lost.Error() }
-func (e *missingLeaseError) Unwrap() error { return e.lost }
+// confirmOverlap returns the loss if another holder came in before the release began, so that no unanswered copy can
+// have let it in. If ctx ends first, the outcome is unknown.
+func (m *missingLease) confirmOverlap(ctx context.Context, began time.Time) error {
+	taken, err := m.takenBefore(ctx, began)
+	switch {
+	case err != nil:
+		return context.Cause(ctx) // This is nil after any other error, since the lease is over either way.
+	case taken:
+		return m.lost
+	}
+	return nil
+}
 
-// TakenBefore reports whether the server shows that another holder got the name after this lease and before t. It sends
+// takenBefore reports whether the server shows that another holder got the name after this lease and before t. It sends
 // one request at most.
-func (e *missingLeaseError) TakenBefore(ctx context.Context, t time.Time) (bool, error) {
-	nextToken, tokensProveAGrant := firstForeignToken(&e.lease)
-	if !tokensProveAGrant && e.lost.Reason == guard.LostGone { // Nobody has the name exclusively.
+func (m *missingLease) takenBefore(ctx context.Context, t time.Time) (bool, error) {
+	nextToken, tokensProveAGrant := firstForeignToken(&m.lease)
+	if !tokensProveAGrant && m.lost.Reason == guard.LostGone { // Nobody has the name exclusively.
 		return false, nil
 	}
-	v, err := e.store.look(ctx, e.lease.Name, "", false)
+	v, err := m.store.look(ctx, m.lease.Name, "", false)
 	if err != nil {
 		return false, err
 	}
