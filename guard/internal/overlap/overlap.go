@@ -16,7 +16,7 @@ type Check func(ctx context.Context, t time.Time) (bool, error)
 // Listener belongs to one holder.
 type Listener interface {
 	// CheckOffered may be called from any goroutine. The Guard runs the check only if its release was late or repeated.
-	CheckOffered(Check)
+	CheckOffered(check Check)
 }
 
 // Key is the context key of a [Listener].
