@@ -63,12 +63,17 @@ func parse(s string) (a answer, err error) {
 		a.seconds = int(f.int())
 	case 'T', 'R', 'I':
 	default:
-		f.bad = true
-	}
-	if f.bad {
 		return a, fmt.Errorf("redisstore: reply %.80q is not one of ours", s)
 	}
+	if f.bad {
+		return a, a.malformed()
+	}
 	return a, nil
+}
+
+// malformed is the error for a script's reply that cannot be read. It does not quote the reply, which may contain a stored value.
+func (a answer) malformed() error {
+	return fmt.Errorf("redisstore: a reply of kind %c is malformed", a.kind)
 }
 
 // fields cuts a reply at its spaces.

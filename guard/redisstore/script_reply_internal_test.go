@@ -81,3 +81,13 @@ func TestParse(t *testing.T) {
 		assert.Error(t, err, bad)
 	}
 }
+
+func TestTheErrorForAMalformedReplyQuotesNoValue(t *testing.T) {
+	t.Parallel()
+	_, err := parse("H -1 x 5 9 0 3 =secret")
+	require.EqualError(t, err, "redisstore: a reply of kind H is malformed")
+	_, err = answer{kind: 'L', value: "- H 1000 99 =secret"}.view("name")
+	require.EqualError(t, err, "redisstore: a reply of kind L is malformed")
+	_, err = parse("QUEUED")
+	require.ErrorContains(t, err, `"QUEUED"`, "the reply of something other than a script helps to find it")
+}

@@ -121,7 +121,11 @@ func (e *engine) releaseAndNotifyRequest(l guard.Lease, late bool) *lane.Request
 		l.Rest = 0
 	}
 	q.PutInt(l.Rest.Milliseconds())
-	q.PutIf(l.Value != "", "=", l.Value)
+	if l.Value == "" {
+		q.Put("")
+	} else {
+		q.PutHidden("=", l.Value)
+	}
 	if l.Rest > 0 { // A cool-down or a value can only take the place of a lease that still stands.
 		q.Within(l.Since, l.Until)
 	}
@@ -144,7 +148,7 @@ func (e *engine) breakRequest(name string, h seen) *lane.Request {
 	e.putKeys(q, 5, name, h.owner)
 	q.Put(h.owner)
 	q.Put(h.tail)
-	q.Put(h.rests)
+	q.PutHidden(h.rests)
 	return q
 }
 
@@ -157,7 +161,7 @@ func (e *engine) saveRequest(l guard.Lease, v guard.Saved) *lane.Request {
 	q.PutInt(v.Version.Count)
 	q.PutInt(v.Keep.Milliseconds())
 	q.PutInt(v.Keep.Milliseconds() + guard.VersionTTL.Milliseconds())
-	q.Put(v.Value)
+	q.PutHidden(v.Value)
 	q.PutIf(l.Grace, "1")
 	return q
 }
