@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"reflect"
+	"strings"
 )
 
 var errUnrelated = errors.New("they have no field in common")
@@ -13,7 +15,7 @@ var errUnrelated = errors.New("they have no field in common")
 // in a rolling deploy, but it must share one. The same goes for a list or map of structs.
 func Decode[T any](text string) (T, error) {
 	var v, zero T
-	if err := json.Unmarshal([]byte(text), &v); err != nil {
+	if err := unmarshal([]byte(text), &v); err != nil {
 		return zero, err
 	}
 	var stored any
@@ -21,6 +23,23 @@ func Decode[T any](text string) (T, error) {
 		return zero, errUnrelated
 	}
 	return v, nil
+}
+
+// unmarshal is [json.Unmarshal] with errors that do not quote text, since errors end up in logs and spans.
+func unmarshal(text []byte, target any) error {
+	err := json.Unmarshal(text, target)
+	if err == nil {
+		return nil
+	}
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		kind, _, _ := strings.Cut(mismatch.Value, " ") // A number is followed by its digits.
+		return &json.UnmarshalTypeError{Value: kind, Type: mismatch.Type, Struct: mismatch.Struct, Field: mismatch.Field}
+	}
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return fmt.Errorf("the JSON is malformed at byte %d", syntax.Offset)
+	}
+	// The methods of types such as time.Time and netip.Addr quote what they refuse.
+	return fmt.Errorf("decoding fails with a %T, whose text is left out because it may quote the value", err)
 }
 
 // blank reports whether decoding has set no field. Only then is a closer look worth its cost.

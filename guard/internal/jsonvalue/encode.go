@@ -17,7 +17,10 @@ import (
 // MaxSize is the length of the longest JSON text, in bytes.
 const MaxSize = 64 << 10
 
-var errNotUTF8 = errors.New("a string is not valid UTF-8; use []byte")
+var (
+	errNotUTF8 = errors.New("a string is not valid UTF-8; use []byte")
+	errRounded = errors.New("an integer would be rounded, because it is read back into an interface; give it a type")
+)
 
 // Encode returns v as JSON, and the value that a reader will get from it. The text of an error
 // begins with "value".
@@ -39,7 +42,7 @@ func Encode[T any](v T) (same T, text string, err error) {
 	case !utf8.Valid(b):
 		err = errNotUTF8
 	default:
-		err = cmp.Or(json.Unmarshal(b, &same), walk{}.check(reflect.ValueOf(&v).Elem()))
+		err = cmp.Or(unmarshal(b, &same), walk{}.check(reflect.ValueOf(&v).Elem()))
 	}
 	if err != nil {
 		return same, "", fmt.Errorf("value cannot be kept: %w", err)
@@ -106,7 +109,7 @@ func (w walk) checkNumber(v any) error {
 	text, err := json.Marshal(v)
 	if n, isInteger := new(big.Int).SetString(string(text), 10); isInteger {
 		if _, accuracy := n.Float64(); accuracy != big.Exact {
-			return fmt.Errorf("the integer %s would be rounded, because it is read back into an interface; give it a type", text)
+			return errRounded
 		}
 	}
 	return err

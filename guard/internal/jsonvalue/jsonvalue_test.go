@@ -86,3 +86,19 @@ func TestAStructMustShareAFieldWithTheStoredObject(t *testing.T) {
 		assert.NoError(t, err, i)
 	}
 }
+
+func TestErrorsSayWhatIsWrongWithoutQuotingTheValue(t *testing.T) {
+	const digits = "1234567890123456789"
+	type card struct{ Number int32 }
+	for cause, err := range map[string]error{
+		"number into Go struct field card.Number of type int32": decode[card](`{"Number":` + digits + `}`),
+		"string into Go value of type int":                      decode[int](`"` + digits + `"`),
+		"*time.ParseError":                                      decode[time.Time](`"` + digits + `"`),
+		"malformed at byte 20":                                  decode[int](digits + "x"),
+		"rounded":                                               encode[any](large),
+	} {
+		if assert.ErrorContains(t, err, cause) {
+			assert.NotContains(t, err.Error(), digits)
+		}
+	}
+}
