@@ -17,6 +17,12 @@
 // sets its own lock_wait_timeout and innodb_lock_wait_timeout to 4 s. At the server's limit of connections the store
 // shares those that it has.
 //
+// # Instrumented drivers
+//
+// Behind a wrapper around the driver, such as otelsql, a record that has a saved value or a cached result is sent as an
+// argument, so that it is not in the text of the statement. Each write of that name then takes a second round trip for a
+// prepared statement, unless the DSN has interpolateParams=true. A wrapper that records arguments still sees the values.
+//
 // # Connecting
 //
 // After a second without an answer the store closes its idle connections, and opens new ones. While it has no working

@@ -215,11 +215,11 @@ type effect struct {
 	id      int64 // the argument of LAST_INSERT_ID
 }
 
-func (p *pool) exec(ctx context.Context, statement string) (effect, error) {
+func (p *pool) exec(ctx context.Context, statement string, args ...[]byte) (effect, error) {
 	var e effect
 	verb, _, _ := strings.Cut(statement, " ")
 	err := p.run(ctx, verb, func(ctx context.Context, conn *sql.Conn) error {
-		result, err := conn.ExecContext(ctx, statement)
+		result, err := arguments(args).exec(ctx, conn, statement)
 		if err != nil {
 			if matches(conflicted, err) {
 				return nil

@@ -28,7 +28,8 @@ const (
 )
 
 // table is the [cas.Backend]. Text goes into statements as hexadecimal literals, which mean the same
-// in every character set and SQL mode. Placeholders would cost a second round trip.
+// in every character set and SQL mode. Placeholders can cost a second round trip, so only stored values
+// get them; see [arguments].
 //
 // Writes check autocommit themselves, since they may get another connection than the read did.
 type table struct {

@@ -38,13 +38,14 @@ func discard(row cas.Row) int64 {
 //
 // ON DUPLICATE KEY UPDATE could post a note after a conflict, but with the driver's clientFoundRows it can report one as a success.
 func (t table) Write(ctx context.Context, row cas.Row, data []byte) (string, error) {
-	version := t.newVersion()
-	columns, values := `name, version, record, discard`, fmt.Sprintf(`X'%x', X'%x', X'%x', %d`, row.Name, version, data, discard(row))
+	var args arguments
+	version, record := t.newVersion(), args.expression(data, row.HasValue())
+	columns, values := `name, version, record, discard`, fmt.Sprintf(`X'%x', X'%x', %s, %d`, row.Name, version, record, discard(row))
 	if row.Inbox != nil {
 		columns, values = columns+`, inbox`, fmt.Sprintf(`%s, X'%x'`, values, row.Inbox)
 	}
 	done, err := t.exec(ctx, fmt.Sprintf(`INSERT holdfast (%s) SELECT %s FROM DUAL WHERE @@autocommit AND %s <= %d`,
-		columns, values, now, row.Now.Add(cas.CreateWithin).UnixMicro()))
+		columns, values, now, row.Now.Add(cas.CreateWithin).UnixMicro()), args...)
 	if !done.changed {
 		return "", err
 	}
@@ -62,8 +63,10 @@ func (t table) WriteOrPost(ctx context.Context, row cas.Row, data []byte, p cas.
 	}
 	version, began := t.newVersion(), time.Now()
 	wins := fmt.Sprintf(`version = X'%x'%s`, row.Version, t.unreserved(row))
+	var args arguments
+	record := args.expression(data, row.HasValue())
 	var set strings.Builder
-	for _, a := range append(legacyColumns(row), assignment{"record", fmt.Sprintf(`X'%x'`, data)}, assignment{"discard", fmt.Sprint(discard(row))}) {
+	for _, a := range append(legacyColumns(row), assignment{"record", record}, assignment{"discard", fmt.Sprint(discard(row))}) {
 		fmt.Fprintf(&set, `%s = IF(%s, %s, %[1]s), `, a.column, wins, a.value)
 	}
 	if row.Inbox != nil { // CONCAT_WS skips a NULL.
@@ -71,8 +74,8 @@ func (t table) WriteOrPost(ctx context.Context, row cas.Row, data []byte, p cas.
 		if !p.Until.IsZero() {
 			room *= 2
 		}
-		fmt.Fprintf(&set, `inbox = IF(%s, CONCAT_WS(X'', X'%x', SUBSTRING(inbox, %d)), IF(%s >= %d, inbox, CONCAT_WS(X'', inbox, X'%x'))), `,
-			wins, p.Receipts, len(row.Inbox)+1, pendingNotes, room, p.Note)
+		fmt.Fprintf(&set, `inbox = IF(%s, CONCAT_WS(X'', X'%x', SUBSTRING(inbox, %d)), IF(%s >= %d, inbox, CONCAT_WS(X'', inbox, %s))), `,
+			wins, p.Receipts, len(row.Inbox)+1, pendingNotes, room, args.expression(p.Note, p.NoteHasValue))
 	}
 	condition := ""
 	if p.Note == nil {
@@ -80,7 +83,7 @@ func (t table) WriteOrPost(ctx context.Context, row cas.Row, data []byte, p cas.
 	}
 	done, err := t.exec(ctx, fmt.Sprintf(
 		`UPDATE holdfast SET %sversion = IF(LAST_INSERT_ID(IF(%s, %d, IF(%s, %d, 0))) = %[3]d, X'%[6]x', version) WHERE @@autocommit AND name = X'%x'%s`,
-		&set, wins, swapped, legacyVersion, lostToLegacy, version, row.Name, condition))
+		&set, wins, swapped, legacyVersion, lostToLegacy, version, row.Name, condition), args...)
 	switch {
 	case err != nil:
 		return "", err

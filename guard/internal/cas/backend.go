@@ -81,6 +81,7 @@ const CreateWithin = time.Minute
 // Post is what a write does to an inbox.
 type Post struct {
 	Receipts, Note []byte    // whole lines
+	NoteHasValue   bool      // Note contains a value to save or a result to cache.
 	Until          time.Time // when the first lease ends that the calls are about; zero if none is a holder's
 }
 

@@ -149,6 +149,7 @@ func (u *update) apply(row Row, in inbox, seq int64, readTook time.Duration) (p 
 	}
 	if mine.Calls != nil {
 		p.Note = encodeNotes(mine)
+		p.NoteHasValue = slices.ContainsFunc(mine.Calls, func(c call) bool { return c.Value != "" })
 	}
 	return p
 }

@@ -115,6 +115,9 @@ func (r *Record) Compact(now time.Time) {
 	}
 }
 
+// HasValue reports whether r contains a saved value or a cached result.
+func (r *Record) HasValue() bool { return r.Saved.Value != "" || r.Value != "" }
+
 // IdleFrom returns the time from which an empty record would give the same answers.
 func (r *Record) IdleFrom() time.Time {
 	idle := later(r.Updated, later(time.UnixMicro(int64(r.Highest+guard.TokensPerGrant)), r.Saved.VersionUntil))

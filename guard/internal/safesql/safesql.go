@@ -9,6 +9,7 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"reflect"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
@@ -49,4 +50,18 @@ func Conn(ctx context.Context, db *sql.DB) (*sql.Conn, error) {
 		return nil, ctx.Err()
 	}
 	return conn, err
+}
+
+// DriverPackage returns the import path of the package that implements c, which is a connection of [Open] or
+// [OpenConnector]. That is the outermost wrapper around the driver, or the driver itself. It is "" if c is closed.
+func DriverPackage(c *sql.Conn) (path string) {
+	_ = c.Raw(func(safe any) error {
+		inner := reflect.TypeOf(safe.(*conn).inner)
+		if inner.Kind() == reflect.Pointer {
+			inner = inner.Elem()
+		}
+		path = inner.PkgPath()
+		return nil
+	})
+	return path
 }
