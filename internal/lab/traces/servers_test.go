@@ -12,21 +12,27 @@ import (
 	_ "github.com/go-sql-driver/mysql"
 	_ "github.com/jackc/pgx/v5/stdlib"
 	"github.com/redis/go-redis/extra/redisotel/v9"
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc"
+	"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/etcdstore"
+	"github.com/holdfast-go/holdfast/guard/kubestore"
 	"github.com/holdfast-go/holdfast/guard/mysqlstore"
 	"github.com/holdfast-go/holdfast/guard/pgstore"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/guard/redlock"
 	"github.com/holdfast-go/holdfast/internal/testenv/etcd"
+	"github.com/holdfast-go/holdfast/internal/testenv/kubeserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
 	"github.com/holdfast-go/holdfast/internal/testenv/proc"
@@ -37,19 +43,28 @@ import (
 // server starts a server, and returns a function that connects one replica to it.
 type server func(*testing.T, trace.TracerProvider) (connect func() guard.Store)
 
+// tracedRedis returns a store on a client with the default instrumentation.
+func tracedRedis(t *testing.T, tracers trace.TracerProvider, client redis.UniversalClient) guard.Store {
+	t.Helper()
+	require.NoError(t, redisotel.InstrumentTracing(client, redisotel.WithTracerProvider(tracers)))
+	store, err := redisstore.New(client)
+	require.NoError(t, err)
+	return store
+}
+
 func redisServer(t *testing.T, tracers trace.TracerProvider) func() guard.Store {
 	t.Helper()
 	address := redistest.Start(t).Addr()
-	return func() guard.Store {
-		client := redistest.ClientAt(t, address, redistest.Unhurried)
-		require.NoError(t, redisotel.InstrumentTracing(client, redisotel.WithTracerProvider(tracers)))
-		store, err := redisstore.New(client)
-		require.NoError(t, err)
-		return store
-	}
+	return func() guard.Store { return tracedRedis(t, tracers, redistest.ClientAt(t, address, redistest.Unhurried)) }
 }
 
-func redlockServers(t *testing.T, _ trace.TracerProvider) func() guard.Store {
+func clusterServers(t *testing.T, tracers trace.TracerProvider) func() guard.Store {
+	t.Helper()
+	cluster := redistest.Cluster(t)
+	return func() guard.Store { return tracedRedis(t, tracers, cluster.Client(t, redistest.ClusterAsInTheManual)) }
+}
+
+func redlockServers(t *testing.T, tracers trace.TracerProvider) func() guard.Store {
 	t.Helper()
 	servers := redistest.NodesWithClock(t, 3, -2*time.Minute)
 	for _, server := range servers {
@@ -58,9 +73,7 @@ func redlockServers(t *testing.T, _ trace.TracerProvider) func() guard.Store {
 	return func() guard.Store {
 		var nodes []guard.Store
 		for _, server := range servers {
-			node, err := redisstore.New(redistest.ClientAt(t, server.Addr(), redistest.Unhurried))
-			require.NoError(t, err)
-			nodes = append(nodes, node)
+			nodes = append(nodes, tracedRedis(t, tracers, redistest.ClientAt(t, server.Addr(), redistest.Unhurried)))
 		}
 		store, err := redlock.New(nodes)
 		require.NoError(t, err)
@@ -105,14 +118,28 @@ func prepareSQL(t *testing.T, tracers trace.TracerProvider, driver, dsn, schema 
 	return traced
 }
 
-func etcdServer(t *testing.T, _ trace.TracerProvider) func() guard.Store {
+func etcdServer(t *testing.T, tracers trace.TracerProvider) func() guard.Store {
 	t.Helper()
 	url := etcd.URL(proc.Use(t, etcd.Spec("--unsafe-no-fsync")).Port)
 	return func() guard.Store {
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{url}, Logger: zap.NewNop()})
+		traced := grpc.WithStatsHandler(otelgrpc.NewClientHandler(otelgrpc.WithTracerProvider(tracers)))
+		client, err := clientv3.New(clientv3.Config{Endpoints: []string{url}, Logger: zap.NewNop(), DialOptions: []grpc.DialOption{traced}})
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = client.Close() })
 		return etcdstore.New(client)
+	}
+}
+
+func kubernetesServer(t *testing.T, tracers trace.TracerProvider) func() guard.Store {
+	t.Helper()
+	api := kubeserver.Use(t)
+	return func() guard.Store {
+		client := api.Client(api.Token)
+		client.Transport = otelhttp.NewTransport(client.Transport, otelhttp.WithTracerProvider(tracers))
+		store, err := kubestore.New(client, api.URL, "default")
+		require.NoError(t, err)
+		t.Cleanup(func() { assert.NoError(t, store.Close()) })
+		return store
 	}
 }
 
