@@ -30,7 +30,8 @@ var (
 // repeats get the first response: its status, the headers and trailers that the handler set
 // except Set-Cookie, its exact body, and "Idempotent-Replayed: true".
 //
-// caller names the authenticated sender, so that nobody reads another's response. GET, HEAD,
+// caller names the authenticated sender, so that nobody reads another's response. On a route without one, such as a
+// sign-up, it may return a constant. The keys must then be unguessable, such as random UUIDs. GET, HEAD,
 // OPTIONS and TRACE pass through, and so does a request for which caller returns [ErrSkip]. The header is read
 // after caller has returned, so for a webhook caller can copy the key from another one.
 //
@@ -45,6 +46,9 @@ var (
 //	422  the key was used with another method, path, query or body
 //	500  the first request panicked, was cut short, or its process died (guard.ErrLost)
 //	503  the store is unreachable, and this request was not processed     Retry-After
+//
+// The 503 can come a few seconds after the request's deadline, and the handler does not run then. The Guard's observers
+// see it as a failed call, which begins and ends when the store is given up. They see no call for a replay.
 //
 // Whatever consumes the body must come after Idempotent, unless it restores the body or parses it as the request's
 // form. Otherwise a key that is reused with another body gets the first response instead of 422. Idempotent logs that
@@ -125,7 +129,7 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := newClaim(ctx, name, m.keep, request)
 	switch earlier, err := c.begin(m.locks); {
 	case err != nil:
-		if errors.Is(err, guard.ErrUnsupported) { // No observer sees a failed read, and the error names the remedy.
+		if errors.Is(err, guard.ErrUnsupported) { // The Guard may have no observer, and the error names the remedy.
 			m.mistake.Do(func() { slog.Error("httpguard: responses cannot be stored", "class", m.locks.Label(), "error", err) })
 		}
 		m.refuse(w, r, body, err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/scope"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -82,7 +83,7 @@ func (c *claim) completed(r *response) *record {
 // may run and finish must be called.
 func (c *claim) begin(locks *guard.Guard) (*response, error) {
 	// Replays take no lock, so they do not refuse each other.
-	earlier, err := c.load(c.ctx)
+	earlier, err := c.load(scope.WithObservedFailures(c.ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +114,7 @@ func (c *claim) begin(locks *guard.Guard) (*response, error) {
 func (c *claim) readLimit() time.Duration { return max(storeWait, tripsPerRead*c.trip) }
 
 func (c *claim) beginLocked() (*response, error) {
-	ctx, cancel := context.WithTimeout(c.lock.Context(), c.readLimit()+storeWait)
+	ctx, cancel := context.WithTimeout(scope.WithObservedFailures(c.lock.Context()), c.readLimit()+storeWait)
 	defer cancel()
 	earlier, err := c.load(ctx)
 	if err == nil && earlier == nil {
