@@ -120,6 +120,9 @@ func (o *observer) Begin(ctx context.Context, g guard.Call) context.Context {
 	outer := o.callOf(ctx)
 	class := o.classes.of(g.Class)
 	spanCtx, span := o.tracer.Start(ctx, class.lock, class.start...)
+	if isStandIn(ctx, span) { // It would hide the caller's span from the work.
+		spanCtx = ctx
+	}
 	if outer == nil && !span.IsRecording() && !o.counts(ctx) {
 		return spanCtx
 	}
@@ -136,6 +139,16 @@ func (o *observer) Begin(ctx context.Context, g guard.Call) context.Context {
 		c.Context = guard.WithTrace(spanCtx, "") // or others would be sent to the span of the lock around it
 	}
 	return c
+}
+
+// isStandIn reports whether span comes from a no-op tracer, which repeats the id of the span in parent or has none.
+// A span that a sampler has dropped has an id of its own.
+func isStandIn(parent context.Context, span trace.Span) bool {
+	if span.IsRecording() {
+		return false
+	}
+	id := span.SpanContext().SpanID()
+	return !id.IsValid() || id == trace.SpanContextFromContext(parent).SpanID()
 }
 
 func (o *observer) Event(ctx context.Context, e guard.Event) {

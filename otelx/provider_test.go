@@ -49,6 +49,45 @@ func globals() {
 	fmt.Println(strings.Join(append(tel.traces(), render(metrics)...), "\n"))
 }
 
+func TestWithoutAWorkingTracerTheWorkGoesOnInItsCallersSpan(t *testing.T) {
+	for name, opts := range map[string][]otelx.Option{
+		"no global provider":  nil,
+		"no-op provider":      {otelx.TracerProvider(tracenoop.NewTracerProvider())},
+		"deprecated provider": {otelx.TracerProvider(trace.NewNoopTracerProvider())}, //nolint:staticcheck // Programs still use it.
+		"only metrics":        {otelx.MeterProvider(newTelemetry().meters)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			program := newTelemetry()
+			g := guard.Must(guard.New(memstore.New(), guard.Observe(otelx.New(opts...))))
+			ctx, request := program.tracers.Tracer("shop").Start(t.Context(), "request")
+			require.NoError(t, guard.All(ctx, []guard.Name{g.Name("a"), g.Name("b")}, func(ctx context.Context) error {
+				span := trace.SpanFromContext(ctx)
+				span.RecordError(errWork)
+				_, child := span.TracerProvider().Tracer("shop").Start(ctx, "query")
+				child.End()
+				return nil
+			}))
+			assert.True(t, request.IsRecording(), "the lock has not ended it")
+			request.End()
+
+			assert.Equal(t, []string{"query Unset", "request Unset"}, program.traces())
+			assert.Len(t, program.span(t, "request").Events(), 1)
+			assert.Equal(t, request.SpanContext(), program.span(t, "query").Parent())
+		})
+	}
+}
+
+func TestALockSpanThatASamplerDropsStaysTheParentOfTheWork(t *testing.T) {
+	tracers := sdktrace.NewTracerProvider(sdktrace.WithSampler(byName("request")))
+	g := guard.Must(guard.New(memstore.New(), guard.Observe(otelx.New(otelx.TracerProvider(tracers)))))
+	ctx, request := tracers.Tracer("shop").Start(t.Context(), "request")
+	defer request.End()
+	require.NoError(t, guard.Do(ctx, g.Name("a"), func(ctx context.Context) error {
+		assert.False(t, trace.SpanContextFromContext(ctx).IsSampled())
+		return nil
+	}))
+}
+
 // A meter that can make nothing leaves the spans.
 func TestInstrumentThatCannotBeMadeIsReportedAndLeftOut(t *testing.T) {
 	var mu sync.Mutex
