@@ -2,6 +2,7 @@ package otelx_test
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -93,6 +94,20 @@ func TestACallNamesAHolderThatWasNotSampled(t *testing.T) {
 	}
 }
 
+// byThreshold is the ProbabilitySampler of OpenTelemetry's specification, which keeps that share of all traces.
+type byThreshold float64
+
+func (byThreshold) Description() string { return "byThreshold" }
+
+func (ratio byThreshold) ShouldSample(p sdktrace.SamplingParameters) sdktrace.SamplingResult {
+	const values = 1 << 56
+	randomness, threshold := binary.BigEndian.Uint64(p.TraceID[8:])%values, uint64((1-ratio)*values)
+	if randomness < threshold {
+		return sdktrace.NeverSample().ShouldSample(p)
+	}
+	return sdktrace.AlwaysSample().ShouldSample(p)
+}
+
 func TestWhatEachSamplerDoesWithAPoll(t *testing.T) {
 	poll := func(sampler sdktrace.Sampler) trace.SpanContext {
 		_, span := sdktrace.NewTracerProvider(sdktrace.WithSampler(sampler)).Tracer("client").Start(untraced.Background, "poll")
@@ -100,7 +115,10 @@ func TestWhatEachSamplerDoesWithAPoll(t *testing.T) {
 		return span.SpanContext()
 	}
 	assert.False(t, poll(sdktrace.ParentBased(sdktrace.AlwaysSample())).IsSampled())
-	assert.False(t, poll(sdktrace.TraceIDRatioBased(.999)).IsSampled())
+	for _, ratio := range []float64{1e-9, .5, .99} {
+		assert.False(t, poll(sdktrace.TraceIDRatioBased(ratio)).IsSampled(), ratio)
+		assert.False(t, poll(byThreshold(ratio)).IsSampled(), ratio)
+	}
 	first, second := poll(sdktrace.AlwaysSample()), poll(sdktrace.AlwaysSample())
 	assert.NotEqual(t, first.TraceID(), second.TraceID(), "no trace grows for ever")
 }
