@@ -101,3 +101,24 @@ func TestTheStatusAfterAHintSurvivesBehindTheGzipOfEcho5(t *testing.T) {
 		assert.Equal(t, http.StatusPaymentRequired, statusOf(t, server), order)
 	}
 }
+
+func TestAReplayWithoutABodyIsNotMarkedAsCompressed(t *testing.T) {
+	onBoth(t, func(t *testing.T, v version) {
+		for name, h := range map[string]handler{
+			"204":      func(c echoContext) error { return c.NoContent(http.StatusNoContent) },
+			"redirect": func(c echoContext) error { return c.Redirect(http.StatusSeeOther, "/orders/42") },
+		} {
+			router := v.route(newLocks(t), manualOrder+" idempotent", h)
+			first, replay := httptest.NewRecorder(), httptest.NewRecorder()
+			for _, w := range []*httptest.ResponseRecorder{first, replay} {
+				r := order42(t.Context(), "")
+				r.Header.Set("Accept-Encoding", "gzip")
+				router.ServeHTTP(w, r)
+			}
+			want := first.Result().Header.Clone()
+			want.Set("Idempotent-Replayed", "true")
+			assert.Equal(t, first.Code, replay.Code, name)
+			assert.Equal(t, want, replay.Result().Header, name)
+		}
+	})
+}

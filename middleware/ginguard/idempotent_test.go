@@ -190,3 +190,22 @@ func TestAFormThatAKeyHasParsedStillIdentifiesTheRequest(t *testing.T) {
 	assert.Equal(t, "100", pay("user=ann&cents=100").Body.String())
 	assert.Equal(t, http.StatusUnprocessableEntity, pay("user=ann&cents=999").Code)
 }
+
+func TestAReplayWithoutABodyIsNotMarkedAsCompressed(t *testing.T) {
+	for name, handler := range map[string]gin.HandlerFunc{
+		"204":      func(c *gin.Context) { c.Status(http.StatusNoContent) },
+		"redirect": func(c *gin.Context) { c.Redirect(http.StatusSeeOther, "/orders/42") },
+	} {
+		router := route(newLocks(t), manualOrder+" idempotent", handler)
+		first, replay := httptest.NewRecorder(), httptest.NewRecorder()
+		for _, w := range []*httptest.ResponseRecorder{first, replay} {
+			r := order42(t.Context(), "")
+			r.Header.Set("Accept-Encoding", "gzip")
+			router.ServeHTTP(w, r)
+		}
+		want := first.Result().Header.Clone()
+		want.Set("Idempotent-Replayed", "true")
+		assert.Equal(t, first.Code, replay.Code, name)
+		assert.Equal(t, want, replay.Result().Header, name)
+	}
+}

@@ -87,7 +87,9 @@ func (r *response) replay(ctx context.Context, w http.ResponseWriter) {
 	} else {
 		w.WriteHeader(r.Status)
 	}
-	_, _ = w.Write(r.Body) //nolint:gosec,nolintlint // The body is the handler's own. G705 fires only in some runs.
+	if len(r.Body) > 0 { // The compression of echo and gin takes an empty Write for a body.
+		_, _ = w.Write(r.Body) //nolint:gosec,nolintlint // The body is the handler's own. G705 fires only in some runs.
+	}
 	applyChanges(w.Header(), r.Trailer)
 	if r.Flushed {
 		_ = http.NewResponseController(w).Flush()
