@@ -1,6 +1,66 @@
-# Prometheus alerting rules for the jobs of package guard/job. If one Prometheus watches several
-# stores, add the label that tells them apart to each "by" and "on".
+# Prometheus alerting rules for locks, and for the jobs of package guard/job. If one Prometheus watches
+# several stores, add the label that tells them apart to each "by" and "on".
 groups:
+  # A series of errors begins with its first event, which "increase" does not see. So the second part of
+  # each rule finds a series that is new. The third part finds one that has come back after a restart
+  # under the same labels. It tells that from a gap in scraping by the leases, which were reported meanwhile.
+  - name: holdfast-locks
+    rules:
+      # This counts a loss when it is found. It leaves out work that MaxHold or a shutdown has ended.
+      - alert: HoldfastLockLost
+        expr: |
+          group by (job, distributed_lock_class) (
+            increase(distributed_lock_renewals_total{error_type="lost"}[15m]) > 0
+            or (
+              distributed_lock_renewals_total{error_type="lost"}
+              unless last_over_time(distributed_lock_renewals_total[1h] offset 15m)
+            )
+            or (
+              distributed_lock_renewals_total{error_type="lost"}
+              unless distributed_lock_renewals_total offset 15m
+              and ignoring (error_type) distributed_lock_leases offset 15m
+            )
+          )
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} has lost a lock{{ with $labels.distributed_lock_class }} of class {{ . }}{{ end }}."
+
+      - alert: HoldfastFencingTokenRefused
+        expr: |
+          group by (job, distributed_lock_class) (
+            increase(distributed_lock_fence_rejections_total[15m]) > 0
+            or (
+              distributed_lock_fence_rejections_total
+              unless last_over_time(distributed_lock_fence_rejections_total[1h] offset 15m)
+            )
+            or (
+              distributed_lock_fence_rejections_total
+              unless distributed_lock_fence_rejections_total offset 15m
+              and distributed_lock_leases offset 15m
+            )
+          )
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} has used a stale fencing token{{ with $labels.distributed_lock_class }} of class {{ . }}{{ end }}."
+
+      # Calls must go on failing for about five minutes, so a failover raises nothing.
+      - alert: HoldfastStoreUnavailable
+        expr: |
+          group by (job) (
+            increase(distributed_lock_acquire_duration_seconds_count{error_type="unavailable"}[5m]) > 0
+            or (
+              distributed_lock_acquire_duration_seconds_count{error_type="unavailable"}
+              unless last_over_time(distributed_lock_acquire_duration_seconds_count[1h] offset 5m)
+            )
+          )
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Calls of {{ $labels.job }} keep failing because the store of its locks is unavailable."
+
   - name: holdfast-jobs
     rules:
       # The part after "or" finds a new process whose run failed before the first scrape.

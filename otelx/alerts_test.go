@@ -63,11 +63,12 @@ func TestAlertsAndDashboardUseExactlyTheJobMetrics(t *testing.T) {
 				}
 			}
 		}
-		for _, file := range []string{"alerts.yml", "dashboard-jobs.json"} {
-			text, err := os.ReadFile(file)
+		for file, start := range map[string]string{"alerts.yml": "name: holdfast-jobs", "dashboard-jobs.json": "{"} {
+			whole, err := os.ReadFile(file)
 			require.NoError(t, err)
+			_, text, _ := strings.Cut(string(whole), start)
 			used := map[string]bool{}
-			for _, name := range regexp.MustCompile(`distributed_lock_\w+`).FindAllString(string(text), -1) {
+			for _, name := range regexp.MustCompile(`distributed_lock_\w+`).FindAllString(text, -1) {
 				used[name] = true
 			}
 			assert.Equal(t, exported, used, file)

@@ -46,12 +46,12 @@ func start(t *testing.T, server *redistest.Server) (service *proc.Child, addr st
 	}
 }
 
-func TestPrometheusGetsEveryMetricOfTheAlertRules(t *testing.T) {
+func TestPrometheusGetsEveryMetricOfTheAlertRulesForJobs(t *testing.T) {
 	_, addr, await := start(t, redistest.Start(t))
 	await("account c ended")
 	rules, err := os.ReadFile("../../../otelx/alerts.yml")
 	require.NoError(t, err)
-	names := regexp.MustCompile(`distributed_lock_\w+_(total|seconds)`).FindAllString(string(rules), -1)
+	names := regexp.MustCompile(`distributed_lock_job_\w+_(total|seconds)`).FindAllString(string(rules), -1)
 	require.NotEmpty(t, names)
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+"/metrics", nil)
