@@ -41,6 +41,9 @@ func Idempotent(locks *guard.Guard, caller httpguard.Key, keep time.Duration, op
 // If a middleware of this package breaks a response off, Track returns an error that matches
 // [net/http.ErrAbortHandler], so that the logger sees the request. It lets that panic pass only if it cannot end the
 // response in another way, as with an httptest.ResponseRecorder.
+//
+// Over HTTP/1.1 as over HTTP/1.0, Track hijacks and closes the connection of such a response. A Flush in a middleware
+// outside then panics, and http.Server.Shutdown does not wait for what those middlewares still do.
 func Track(locks *guard.Guard, opts ...httpguard.Option) echo.MiddlewareFunc {
 	return bind(adapter.Adapt(adapter.Track, httpguard.Track(locks, opts...)))
 }
