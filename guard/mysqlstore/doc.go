@@ -21,7 +21,9 @@
 //
 // Behind a wrapper around the driver, such as otelsql, a record that has a saved value or a cached result is sent as an
 // argument, so that it is not in the text of the statement. Each write of that name then takes a second round trip for a
-// prepared statement, unless the DSN has interpolateParams=true. A wrapper that records arguments still sees the values.
+// prepared statement, unless the DSN has interpolateParams=true. So without that parameter a Try of such a name fails
+// beyond a round trip of about 300 ms, the write needs room within max_prepared_stmt_count, and otelsql records a
+// driver.ErrSkip for it. A wrapper that records arguments still sees the values.
 //
 // # Connecting
 //

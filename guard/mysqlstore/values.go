@@ -14,8 +14,9 @@ import (
 // default records that text but not the arguments.
 
 const (
-	// placeholder stands for an argument in hexadecimal, which is safe to interpolate in every character set.
-	placeholder = `UNHEX(?)`
+	// placeholder stands for an argument in hexadecimal, which needs no escaping. The server first converts it to the
+	// connection's character set, which may be UTF-16.
+	placeholder = `UNHEX(CONVERT(? USING ascii))`
 
 	// plainDriver is the package of a connection that nothing has wrapped.
 	plainDriver = "github.com/go-sql-driver/mysql"

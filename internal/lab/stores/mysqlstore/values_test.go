@@ -39,7 +39,8 @@ func TestAWrapperAroundTheDriverSeesNoValueInARecordOrANote(t *testing.T) {
 	t.Parallel()
 	inStatement := hex.EncodeToString([]byte(base64.StdEncoding.EncodeToString([]byte(awkward))))
 	onBoth(t, func(t *testing.T, d database) {
-		for _, session := range append(d.sessions(), "?interpolateParams=true", unusual+"&interpolateParams=true") {
+		const utf16, interpolated = "?character_set_connection=utf16", "interpolateParams=true"
+		for _, session := range append(d.sessions(), utf16, "?"+interpolated, unusual+"&"+interpolated, utf16+"&"+interpolated) {
 			d.exec(t, "DELETE FROM holdfast")
 			winner := open(t, d.dsn)
 			l := acquire(t, winner, "x")
