@@ -30,7 +30,7 @@ func New(locks *guard.Guard, key httpguard.Key, opts ...httpguard.Option) echo.M
 // a response that is committed and drops what is written to it.
 //
 // Repeats get 500 with the code "lost" if the HTTPErrorHandler writes nothing, or if the handlers return an error
-// after they have begun a response with a status below 400.
+// after they have begun a response with a status below 400. That excludes the http.ErrBodyNotAllowed of c.JSON(204, nil).
 func Idempotent(locks *guard.Guard, caller httpguard.Key, keep time.Duration, opts ...httpguard.Option) echo.MiddlewareFunc {
 	return bind(adapter.Adapt(adapter.Idempotent, httpguard.Idempotent(locks, adapter.OnRoutes(caller), keep, opts...)))
 }

@@ -129,6 +129,14 @@ func TestAnErrorHandlerThatRedirectsIsReplayed(t *testing.T) {
 	})
 }
 
+func TestA204WhoseBodyWasRefusedIsReplayed(t *testing.T) {
+	onBoth(t, func(t *testing.T, v version) {
+		router := v.route(newLocks(t), "idempotent lock", func(c echoContext) error { return c.JSON(http.StatusNoContent, nil) })
+		assert.Equal(t, http.StatusNoContent, post(t.Context(), router).Code)
+		assert.Equal(t, http.StatusNoContent, post(t.Context(), router).Code)
+	})
+}
+
 func TestAnErrorWithRetryAfterFreesTheKey(t *testing.T) {
 	onBoth(t, func(t *testing.T, v version) {
 		runs := 0

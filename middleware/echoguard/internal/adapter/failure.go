@@ -30,7 +30,8 @@ func (x *exchange) noteError() {
 		x.answered = x.begun()
 	}
 	x.notes.Delegated = !x.begun()
-	x.notes.Failed = !x.answered && x.handler.status < http.StatusBadRequest
+	onlyBodyRefused := errors.Is(x.err, http.ErrBodyNotAllowed) // c.JSON(204, nil) returns this, and its response is whole.
+	x.notes.Failed = !x.answered && !onlyBodyRefused && x.handler.status < http.StatusBadRequest
 }
 
 // begun reports whether the handlers have begun a response.
