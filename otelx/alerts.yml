@@ -45,15 +45,21 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has used a stale fencing token{{ with $labels.distributed_lock_class }} of class {{ . }}{{ end }}."
 
-      # Calls must go on failing for about five minutes, so a failover raises nothing.
+      # Calls must go on failing for about five minutes, so a failover raises nothing. They must also be a
+      # twentieth of those of their process, since a very short wait can now and then end before a healthy answer.
       - alert: HoldfastStoreUnavailable
         expr: |
           group by (job) (
-            increase(distributed_lock_acquire_duration_seconds_count{error_type="unavailable"}[5m]) > 0
-            or (
-              distributed_lock_acquire_duration_seconds_count{error_type="unavailable"}
-              unless last_over_time(distributed_lock_acquire_duration_seconds_count[1h] offset 5m)
+            (
+              increase(distributed_lock_acquire_duration_seconds_count{error_type="unavailable"}[5m]) > 0
+              or (
+                distributed_lock_acquire_duration_seconds_count{error_type="unavailable"}
+                unless last_over_time(distributed_lock_acquire_duration_seconds_count[1h] offset 5m)
+              )
             )
+            unless on (job, instance)
+            sum by (job, instance) (increase(distributed_lock_acquire_duration_seconds_count{error_type="unavailable"}[5m]))
+            < 0.05 * sum by (job, instance) (increase(distributed_lock_acquire_duration_seconds_count[5m]))
           )
         for: 10m
         labels:

@@ -13,12 +13,15 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/job"
 )
 
 const (
 	lockLost         = "HoldfastLockLost"
 	tokenRefused     = "HoldfastFencingTokenRefused"
 	storeUnavailable = "HoldfastStoreUnavailable"
+
+	unavailableSummary = "Calls of shop keep failing because the store of its locks is unavailable."
 )
 
 // loseLock has the store take the lease away during the work.
@@ -104,7 +107,6 @@ func TestALossRaisesItsAlertWhileTheWorkStillHangs(t *testing.T) {
 }
 
 func TestCallsThatKeepFailingRaiseAnAlertAndAFailoverDoesNot(t *testing.T) {
-	const summary = "Calls of shop keep failing because the store of its locks is unavailable."
 	try := func(f *scrapedFleet, g *guard.Guard) {
 		_, err := guard.Try(f.t.Context(), g.Class("order").Name("42"), nothing)
 		require.ErrorIs(f.t, err, guard.ErrUnavailable)
@@ -125,12 +127,48 @@ func TestCallsThatKeepFailingRaiseAnAlertAndAFailoverDoesNot(t *testing.T) {
 			f.store.SetOutage(false)
 		}
 		t.Run(name+"/a quarter of an hour", func(t *testing.T) {
-			expectAlerts(t, func(f *scrapedFleet) { outage(f, f.start("a"), 15); f.pass(1, nil) }, firing{storeUnavailable, "", summary, 11, 15})
+			expectAlerts(t, func(f *scrapedFleet) { outage(f, f.start("a"), 16) }, firing{storeUnavailable, "", unavailableSummary, 11, 15})
 		})
 		t.Run(name+"/two minutes", func(t *testing.T) {
 			expectAlerts(t, func(f *scrapedFleet) { outage(f, f.start("a"), 2); f.pass(20, nil) })
 		})
 	}
+}
+
+func TestFailuresRaiseTheAlertOnlyIfTheyAreATwentiethOfTheCallsOfAProcess(t *testing.T) {
+	for successes, want := range map[int][]firing{10: {{storeUnavailable, "", unavailableSummary, 11, 19}}, 30: nil} {
+		expectAlerts(t, func(f *scrapedFleet) {
+			troubled, healthy := f.start("a").Name("x"), f.start("b").Name("y")
+			succeed := func(n guard.Name, calls int) {
+				for range calls {
+					require.NoError(f.t, guard.Do(f.t.Context(), n, nothing))
+				}
+			}
+			f.pass(20, func() {
+				succeed(troubled, successes)
+				succeed(healthy, 100)
+				f.store.SetOutage(true)
+				require.ErrorIs(f.t, guard.Do(f.t.Context(), troubled.Wait(0), nothing), guard.ErrUnavailable)
+				f.store.SetOutage(false)
+			})
+		}, want...)
+	}
+}
+
+// Such a process has no gauge of the next due time, so HoldfastJobOverdue cannot fire.
+func TestAJobThatStartsInAnOutageRaisesTheAlert(t *testing.T) {
+	expectAlerts(t, func(f *scrapedFleet) {
+		ctx, cancel := context.WithCancel(f.t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer cancel()
+		f.store.SetOutage(true)
+		n := f.start("a").Name("report")
+		running.Go(func() {
+			assert.ErrorIs(f.t, job.Run(ctx, n, job.Every(24*time.Hour), func(context.Context, time.Time) error { return nil }), context.Canceled)
+		})
+		f.pass(15, nil)
+	}, firing{storeUnavailable, "", unavailableSummary, 11, 14})
 }
 
 func TestALeaderThatCannotReachItsStoreRaisesBothAlerts(t *testing.T) {
@@ -146,7 +184,7 @@ func TestALeaderThatCannotReachItsStoreRaisesBothAlerts(t *testing.T) {
 		leading.Wait()
 	},
 		firing{lockLost, "", "shop has lost a lock.", 2, 15},
-		firing{storeUnavailable, "", "Calls of shop keep failing because the store of its locks is unavailable.", 12, 15})
+		firing{storeUnavailable, "", unavailableSummary, 12, 15})
 }
 
 func TestContentionRaisesNoAlert(t *testing.T) {

@@ -142,3 +142,27 @@ func TestManyOrHiddenJobsShareASeries(t *testing.T) {
 		assert.Equal(t, tc.named+1, got["job.next_due.timestamp job.name="+label], "the oldest of those that have not stopped")
 	}
 }
+
+func TestOnlyAReplicaThatHasNeverReadItsRecordCountsAFailedReadAsACall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := memstore.New()
+		early, stopEarly := hourlyReplica(t, store, nothing)
+		defer stopEarly()
+		before := early.counts(t, "acquire.duration")
+		store.SetOutage(true)
+		late, stopLate := hourlyReplica(t, store, nothing)
+		time.Sleep(45 * time.Second)
+		stopLate() // The read that this cancels is no failure.
+		failedOnce := []string{"acquire.duration outcome=failed error.type=unavailable n=1 sum=30s"}
+		assert.Equal(t, failedOnce, late.counts(t, "acquire.duration"))
+
+		scheduler := newTelemetry()
+		n := guard.Must(guard.New(store, guard.Observe(scheduler))).Name("report")
+		_, err := job.RunDue(t.Context(), n, job.Every(time.Hour), func(context.Context, time.Time) error { return nil })
+		require.ErrorIs(t, err, guard.ErrUnavailable)
+		assert.Equal(t, failedOnce, scheduler.counts(t, "acquire.duration"))
+
+		time.Sleep(20 * time.Minute)
+		assert.Equal(t, before, early.counts(t, "acquire.duration"))
+	})
+}

@@ -44,7 +44,7 @@ func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.C
 	if err != nil {
 		return false, err
 	}
-	if _, err := r.fetch(ctx); err != nil {
+	if _, err := r.fetch(r.forLooking(ctx)); err != nil {
 		return false, err
 	}
 	if r.from, r.window = r.intended(), time.Minute; r.catchUp > 0 {

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/runs"
+	"github.com/holdfast-go/holdfast/internal/scope"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 	"github.com/holdfast-go/holdfast/retry"
 )
@@ -145,7 +146,7 @@ func (r *replica) look(ctx context.Context) result {
 	if _, err := r.name.Describe(); err != nil {
 		return result{err: err}
 	}
-	saved, err := r.fetch(r.standby)
+	saved, err := r.fetch(r.forLooking(r.standby))
 	if err != nil {
 		return result{err: err}
 	}
@@ -191,6 +192,16 @@ func (r *replica) look(ctx context.Context) result {
 	}
 	r.idle, r.version, r.unsaved = true, saved.Version, nil
 	return result{record: rec}
+}
+
+// forLooking returns ctx for a read without the lock. Until one has succeeded, the observers know no due time
+// that could become overdue, so they get each failure as a failed call.
+func (r *replica) forLooking(ctx context.Context) context.Context {
+	hasRead := !r.from.IsZero()
+	if hasRead {
+		return ctx
+	}
+	return scope.WithObservedFailures(ctx)
 }
 
 var errFuture = errors.New("job: the record is from the future")

@@ -80,7 +80,7 @@ func Request(ctx context.Context) fmt.Stringer {
 type observedKey struct{ Key }
 
 // WithObservedFailures returns a context under which a guard.Load or guard.Save that fails is passed to the Guard's
-// observers as a failed call. It is for a middleware that refuses its request then, so that no caller sees the error.
+// observers as a failed call. It is for a read or write whose failure keeps work from reaching its lock.
 func WithObservedFailures(ctx context.Context) context.Context {
 	return context.WithValue(ctx, observedKey{}, true)
 }

@@ -59,7 +59,7 @@ var table = []row{
 	{"guard/mysqlstore", "internal/advice guard guard/internal/cas guard/internal/probe internal/runs guard/internal/storekit guard/internal/safesql internal/untraced", "database/sql is the interface to every driver"},
 	{"guard/kubestore", "guard guard/casstore guard/internal/probe internal/kubeclient guard/internal/storekit internal/untraced", "net/http is the interface to client-go"},
 	{"internal/kubeclient", "", "kubestore and the command share it"},
-	{"guard/job", "internal/advice guard fence retry internal/runs github.com/robfig/cron/v3 internal/untraced", "a verb needs only the exported API of guard; the stored format is shared with OncePer"},
+	{"guard/job", "internal/advice guard fence retry internal/runs github.com/robfig/cron/v3 internal/scope internal/untraced", "a verb needs only the exported API of guard; the stored format is shared with OncePer"},
 	{"guard/redlock", "internal/advice guard guard/internal/probe guard/internal/mirror guard/internal/ticket fence internal/runs guard/internal/storekit internal/untraced", "one store made of several"},
 	{"guard/memstore", "guard guard/internal/waiters guard/internal/recheck guard/internal/record guard/internal/probe guard/internal/mirror fence retry guard/internal/storekit" + system, "tests of users run with it and should build fast"},
 	{"guard/redisstore", "internal/advice guard/internal/probe guard/internal/mirror guard/internal/ticket guard/internal/overlap guard/internal/waiters guard fence guard/redisstore/internal/lane internal/luatext internal/runs guard/internal/storekit internal/untraced" + goRedis, ""},
