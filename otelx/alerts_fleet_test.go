@@ -33,7 +33,7 @@ type scrapedFleet struct {
 // start returns the Guard of a new process, which replaces an earlier one of that instance.
 func (f *scrapedFleet) start(instance string) *guard.Guard {
 	f.targets[instance] = newTelemetry()
-	return guard.Must(guard.New(f.store, guard.Observe(f.targets[instance])))
+	return newGuard(f.t, f.store, guard.Observe(f.targets[instance]))
 }
 
 // pass lets minutes go by. It calls each, if that is not nil, after every scrape.

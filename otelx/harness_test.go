@@ -185,6 +185,13 @@ func (f *faults) Release(ctx context.Context, l guard.Lease) error {
 	return f.Store.Release(ctx, l)
 }
 
+func newGuard(t *testing.T, store guard.Store, opts ...guard.Option) *guard.Guard {
+	t.Helper()
+	g, err := guard.New(store, opts...)
+	require.NoError(t, err)
+	return g
+}
+
 // scene is a class of locks in a store that can fail, under observation.
 type scene struct {
 	*telemetry

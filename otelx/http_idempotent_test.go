@@ -80,7 +80,7 @@ func TestARequestThatIdempotentRefusesInAnOutageIsOneFailedCall(t *testing.T) {
 				tc.store.SetOutage(tc.down)
 				var logged strings.Builder
 				tel := newTelemetry()
-				locks := guard.Must(guard.New(tc.store, guard.Observe(tel, guard.Log(slog.New(slog.NewTextHandler(&logged, nil))))))
+				locks := newGuard(t, tc.store, guard.Observe(tel, guard.Log(slog.New(slog.NewTextHandler(&logged, nil)))))
 				ctx, request := newTelemetry().tracers.Tracer("shop").Start(t.Context(), "request")
 				defer request.End()
 
@@ -99,7 +99,7 @@ func TestARequestThatIdempotentRefusesInAnOutageIsOneFailedCall(t *testing.T) {
 func TestAReplayAndTheHandlersOwnReadsAreNoCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tel, store := newTelemetry(), memstore.New()
-		locks := guard.Must(guard.New(store, guard.Observe(tel), guard.TTL(time.Hour)))
+		locks := newGuard(t, store, guard.Observe(tel), guard.TTL(time.Hour))
 		route := idempotentRoute(locks, func(_ http.ResponseWriter, r *http.Request) {
 			store.SetOutage(true)
 			defer store.SetOutage(false)

@@ -157,7 +157,7 @@ func TestOnlyAReplicaThatHasNeverReadItsRecordCountsAFailedReadAsACall(t *testin
 		assert.Equal(t, failedOnce, late.counts(t, "acquire.duration"))
 
 		scheduler := newTelemetry()
-		n := guard.Must(guard.New(store, guard.Observe(scheduler))).Name("report")
+		n := newGuard(t, store, guard.Observe(scheduler)).Name("report")
 		_, err := job.RunDue(t.Context(), n, job.Every(time.Hour), func(context.Context, time.Time) error { return nil })
 		require.ErrorIs(t, err, guard.ErrUnavailable)
 		assert.Equal(t, failedOnce, scheduler.counts(t, "acquire.duration"))

@@ -58,7 +58,7 @@ func TestWithoutAWorkingTracerTheWorkGoesOnInItsCallersSpan(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			program := newTelemetry()
-			g := guard.Must(guard.New(memstore.New(), guard.Observe(otelx.New(opts...))))
+			g := newGuard(t, memstore.New(), guard.Observe(otelx.New(opts...)))
 			ctx, request := program.tracers.Tracer("shop").Start(t.Context(), "request")
 			require.NoError(t, guard.All(ctx, []guard.Name{g.Name("a"), g.Name("b")}, func(ctx context.Context) error {
 				span := trace.SpanFromContext(ctx)
@@ -79,7 +79,7 @@ func TestWithoutAWorkingTracerTheWorkGoesOnInItsCallersSpan(t *testing.T) {
 
 func TestALockSpanThatASamplerDropsStaysTheParentOfTheWork(t *testing.T) {
 	tracers := sdktrace.NewTracerProvider(sdktrace.WithSampler(byName("request")))
-	g := guard.Must(guard.New(memstore.New(), guard.Observe(otelx.New(otelx.TracerProvider(tracers)))))
+	g := newGuard(t, memstore.New(), guard.Observe(otelx.New(otelx.TracerProvider(tracers))))
 	ctx, request := tracers.Tracer("shop").Start(t.Context(), "request")
 	defer request.End()
 	require.NoError(t, guard.Do(ctx, g.Name("a"), func(ctx context.Context) error {

@@ -219,7 +219,7 @@ func (p *pool) exec(ctx context.Context, statement string, args ...[]byte) (effe
 	var e effect
 	verb, _, _ := strings.Cut(statement, " ")
 	err := p.run(ctx, verb, func(ctx context.Context, conn *sql.Conn) error {
-		result, err := arguments(args).exec(ctx, conn, statement)
+		result, err := execWith(ctx, conn, statement, args)
 		if err != nil {
 			if matches(conflicted, err) {
 				return nil

@@ -36,17 +36,17 @@ func (a *arguments) expression(data []byte, hasValue bool) string {
 
 func literal(data []byte) string { return fmt.Sprintf(`X'%x'`, data) }
 
-// exec sends a statement with its arguments. They cost a second round trip unless the driver interpolates them, so
+// execWith sends a statement with its arguments. They cost a second round trip unless the driver interpolates them, so
 // they become literals if no wrapper can see them.
-func (a arguments) exec(ctx context.Context, conn *sql.Conn, statement string) (sql.Result, error) {
-	if len(a) == 0 || safesql.DriverPackage(conn) == plainDriver {
-		for _, data := range a {
+func execWith(ctx context.Context, conn *sql.Conn, statement string, args arguments) (sql.Result, error) {
+	if len(args) == 0 || safesql.DriverPackage(conn) == plainDriver {
+		for _, data := range args {
 			statement = strings.Replace(statement, placeholder, literal(data), 1)
 		}
 		return conn.ExecContext(ctx, statement)
 	}
-	texts := make([]any, len(a))
-	for i, data := range a {
+	texts := make([]any, len(args))
+	for i, data := range args {
 		texts[i] = hex.EncodeToString(data)
 	}
 	return conn.ExecContext(ctx, statement, texts...)

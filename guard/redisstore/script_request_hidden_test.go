@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -66,7 +65,7 @@ func storeAndBreak(t *testing.T, g *guard.Guard, direct redis.UniversalClient, n
 	require.NoError(t, err)
 	assert.Equal(t, `="`+storedSecret+`"`, value(t, direct, leaseKey(name)))
 
-	cached, _, err := guard.Must(redisstore.New(direct)).Inspect(ctx, name)
+	cached, _, err := newStore(t, direct).Inspect(ctx, name)
 	require.NoError(t, err)
 	require.Len(t, cached, 1)
 	require.NoError(t, guard.Break(ctx, n, cached[0].Token))
@@ -140,7 +139,7 @@ func TestTheErrorForADamagedValueDoesNotQuoteIt(t *testing.T) {
 	require.NoError(t, guard.Do(t.Context(), n, func(ctx context.Context) error { return guard.Save(ctx, n, time.Hour, storedSecret) }))
 	require.NoError(t, rdb.HSet(t.Context(), leaseKey("x")+":saved", "version", "damaged").Err())
 
-	_, err := guard.Must(redisstore.New(rdb)).Load(t.Context(), guard.Lease{Request: request("x")})
+	_, err := newStore(t, rdb).Load(t.Context(), guard.Lease{Request: request("x")})
 	require.ErrorContains(t, err, "is not a saved value")
 	assert.NotContains(t, err.Error(), storedSecret)
 }

@@ -27,7 +27,9 @@ func TestTheExporterHasEverySeriesOfTheAlertRulesForLocks(t *testing.T) {
 	exporter, err := prometheus.New(prometheus.WithRegisterer(registry))
 	require.NoError(t, err)
 	observer := otelx.New(otelx.MeterProvider(metric.NewMeterProvider(metric.WithReader(exporter))))
-	n := guard.Must(guard.New(store, guard.Observe(observer))).Class("order").Name("42")
+	locks, err := guard.New(store, guard.Observe(observer))
+	require.NoError(t, err)
+	n := locks.Class("order").Name("42")
 
 	require.ErrorIs(t, guard.Do(t.Context(), n, func(ctx context.Context) error {
 		var gate fence.Gate

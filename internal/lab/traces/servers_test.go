@@ -55,7 +55,9 @@ func tracedRedis(t *testing.T, tracers trace.TracerProvider, client redis.Univer
 func redisServer(t *testing.T, tracers trace.TracerProvider) func() guard.Store {
 	t.Helper()
 	address := redistest.Start(t).Addr()
-	return func() guard.Store { return tracedRedis(t, tracers, redistest.ClientAt(t, address, redistest.Unhurried)) }
+	return func() guard.Store {
+		return tracedRedis(t, tracers, redistest.ClientAt(t, address, redistest.Unhurried))
+	}
 }
 
 func clusterServers(t *testing.T, tracers trace.TracerProvider) func() guard.Store {

@@ -132,14 +132,14 @@ func TestNoSpanOrLogRecordContainsAStoredValue(t *testing.T) {
 			storeResponse(t, first, second)
 			recordRuns(t, first, second)
 
-			var all strings.Builder
+			isTraced := false
 			for _, span := range f.spans.Started() {
 				text := textOf(span)
-				all.WriteString(text)
+				isTraced = isTraced || strings.Contains(text, c.traced)
 				require.False(t, reveals(text, secret), "a span has the secret:\n%s", text)
 				require.False(t, reveals(text, recordField), "a span has the record of a run:\n%s", text)
 			}
-			assert.True(t, strings.Contains(all.String(), c.traced), "no span has %q", c.traced)
+			assert.True(t, isTraced, "no span has %q", c.traced)
 			for line := range strings.Lines(logs.String()) {
 				require.False(t, reveals(line, secret) || reveals(line, recordField), "a log record has a value:\n%s", line)
 			}
