@@ -116,14 +116,6 @@ func (c *call) reportRefused(err error) {
 	c.guard.policy.observers.end(c.ctx, o)
 }
 
-func errorType(err error) string {
-	var typed interface{ ErrorType() string }
-	if errors.As(err, &typed) {
-		return typed.ErrorType()
-	}
-	return "other"
-}
-
 func (c *call) reportGranted() {
 	if c.observed == nil {
 		return

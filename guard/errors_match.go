@@ -112,3 +112,12 @@ func vagueness(err error) int {
 	}
 	return 0
 }
+
+// errorType returns the ErrorType of an [Outcome] for err.
+func errorType(err error) string {
+	var typed interface{ ErrorType() string }
+	if errors.As(err, &typed) {
+		return typed.ErrorType()
+	}
+	return "other"
+}
