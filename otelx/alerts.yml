@@ -47,6 +47,7 @@ groups:
 
       # Calls must go on failing for about five minutes, so a failover raises nothing. They must also be a
       # twentieth of those of their process, since a very short wait can now and then end before a healthy answer.
+      # A wait of only two or three round trips on a busy lock can do that often enough to raise this alert.
       - alert: HoldfastStoreUnavailable
         expr: |
           group by (job) (
