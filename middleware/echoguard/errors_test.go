@@ -2,6 +2,7 @@ package echoguard_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -134,6 +135,16 @@ func TestA204WhoseBodyWasRefusedIsReplayed(t *testing.T) {
 		router := v.route(newLocks(t), "idempotent lock", func(c echoContext) error { return c.JSON(http.StatusNoContent, nil) })
 		assert.Equal(t, http.StatusNoContent, post(t.Context(), router).Code)
 		assert.Equal(t, http.StatusNoContent, post(t.Context(), router).Code)
+	})
+}
+
+func TestAnErrorBesideARefusedBodyIsNotReplayedAsASuccess(t *testing.T) {
+	onBoth(t, func(t *testing.T, v version) {
+		router := v.route(newLocks(t), "idempotent lock", func(c echoContext) error {
+			return errors.Join(c.JSON(http.StatusNoContent, nil), errDeclined)
+		})
+		post(t.Context(), router)
+		assert.Equal(t, http.StatusInternalServerError, post(t.Context(), router).Code)
 	})
 }
 

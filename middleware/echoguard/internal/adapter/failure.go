@@ -30,7 +30,8 @@ func (x *exchange) noteError() {
 		x.answered = x.begun()
 	}
 	x.notes.Delegated = !x.begun()
-	onlyBodyRefused := errors.Is(x.err, http.ErrBodyNotAllowed) // c.JSON(204, nil) returns this, and its response is whole.
+	// c.JSON(204, nil) returns this error, and its response is whole.
+	onlyBodyRefused := x.err == http.ErrBodyNotAllowed //nolint:errorlint // An error that wraps it may report a failure too.
 	x.notes.Failed = !x.answered && !onlyBodyRefused && x.handler.status < http.StatusBadRequest
 }
 
