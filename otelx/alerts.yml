@@ -2,8 +2,9 @@
 # several stores, add the label that tells them apart to each "by" and "on".
 groups:
   # A series of errors begins with its first event, which "increase" does not see. So the second part of
-  # each rule finds a series that is new. The third part finds one that has come back after a restart
-  # under the same labels. It tells that from a gap in scraping by the leases, which were reported meanwhile.
+  # each rule finds a series that is new. The first two rules have a third part, for a series that has come
+  # back after a restart under the same labels. Its process has reported leases meanwhile, which rules out
+  # a gap in scraping.
   - name: holdfast-locks
     rules:
       # This counts a loss when it is found. It leaves out work that MaxHold or a shutdown has ended.

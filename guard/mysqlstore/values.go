@@ -14,8 +14,8 @@ import (
 // default records that text but not the arguments.
 
 const (
-	// placeholder stands for an argument in hexadecimal, which needs no escaping. The server first converts it to the
-	// connection's character set, which may be UTF-16.
+	// placeholder stands for an argument in hexadecimal, which needs no escaping. The server gives an argument the
+	// connection's character set, which may be UTF-16, so CONVERT turns it back into the ASCII that UNHEX reads.
 	placeholder = `UNHEX(CONVERT(? USING ascii))`
 
 	// plainDriver is the package of a connection that nothing has wrapped.
