@@ -16,7 +16,7 @@ export HOLDFAST_TEST_STRICT=1 # Tests that cannot find their server must fail, n
 failed=
 for name in redis-server valkey-server; do
 	export HOLDFAST_REDIS_SERVER=${XDG_CACHE_HOME:-$HOME/.cache}/holdfast/$name/bin/$name
-	"$HOLDFAST_REDIS_SERVER" --version && test_some ./guard/redisstore -timeout 15m "$@" || failed="$failed $HOLDFAST_REDIS_SERVER"
+	"$HOLDFAST_REDIS_SERVER" --version && (cd guard/redisstore && test_selected -timeout 15m "$@") || failed="$failed $HOLDFAST_REDIS_SERVER"
 done
 if [ -n "$failed" ]; then
 	echo "servers: failed on$failed" >&2

@@ -54,7 +54,7 @@ core() {
 contracts() {
 	local dir status=0
 	for dir in internal/lab/stores/*store $store_modules; do
-		(cd "$dir" && test_matching "$suites" -short -timeout 10m) || status=1
+		(cd "$dir" && test_selected -run "$suites" -short -timeout 10m) || status=1
 	done
 	return $status
 }
@@ -87,7 +87,7 @@ repo() { cd internal/lab && test_some './repo/... ./mutate ./stores/timing/netwo
 
 # The suites of guardtest on a Redlock of real servers. The other tests of that package need an idle
 # machine, so the step timing runs them.
-redlock() { cd guard/redlock/timing && test_matching "$suites" -short -timeout 10m; }
+redlock() { cd guard/redlock/timing && test_selected -run "$suites" -short -timeout 10m; }
 
 race() {
 	cd "$1"

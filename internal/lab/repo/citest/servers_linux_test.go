@@ -18,11 +18,12 @@ const (
 )
 
 // goOnServer stands in for the go command. It logs the server under test, and fails on $FAILS. Without
-// both variables it passes silently, like tests that skip.
+// both variables it passes silently, like tests that skip. It also passes for a test that does not exist.
 const goOnServer = `#!/bin/sh
 [ "$1" = test ] && [ -n "$HOLDFAST_TEST_STRICT" ] && [ -n "$HOLDFAST_TEST_LONG" ] || exit 0
-server=${HOLDFAST_REDIS_SERVER#"$PWD"/}
-echo "$server" >>tested
+case "$*" in *TestMissing*) printf 'ok  \tredisstore\t0.01s [no tests to run]\n' && exit ;; esac
+server=${HOLDFAST_REDIS_SERVER#"$ROOT"/}
+echo "$server" >>"$ROOT/tested"
 [ "$server" != "$FAILS" ]
 `
 
@@ -36,7 +37,16 @@ type serversRun struct {
 // runServers runs the real servers.sh on a machine that has the given servers.
 func runServers(t *testing.T, servers []string, env ...string) serversRun {
 	t.Helper()
-	files := fstest.MapFS{".ci/setup": {}, "tested": {}, "bin/go": {Data: []byte(goOnServer), Mode: 0o700}}
+	return runServersWith(t, nil, servers, env...)
+}
+
+// runServersWith is runServers with arguments for go test.
+func runServersWith(t *testing.T, args, servers []string, env ...string) serversRun {
+	t.Helper()
+	files := fstest.MapFS{
+		".ci/setup": {}, "tested": {}, "guard/redisstore/doc.go": {},
+		"bin/go": {Data: []byte(goOnServer), Mode: 0o700},
+	}
 	for _, name := range servers {
 		files[name] = &fstest.MapFile{Data: []byte("#!/bin/sh\n"), Mode: 0o700}
 	}
@@ -48,8 +58,8 @@ func runServers(t *testing.T, servers []string, env ...string) serversRun {
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, files))
 
-	cmd := exec.CommandContext(t.Context(), "bash", dir+"/.ci/servers.sh")
-	cmd.Env = append(cmd.Environ(), "PATH="+dir+"/bin:"+os.Getenv("PATH"), "XDG_CACHE_HOME="+dir+"/cache", "FAILS=")
+	cmd := exec.CommandContext(t.Context(), "bash", append([]string{dir + "/.ci/servers.sh"}, args...)...)
+	cmd.Env = append(cmd.Environ(), "PATH="+dir+"/bin:"+os.Getenv("PATH"), "XDG_CACHE_HOME="+dir+"/cache", "ROOT="+dir, "FAILS=")
 	cmd.Env = append(cmd.Env, env...)
 	output, runErr := cmd.CombinedOutput()
 	tested, err := os.ReadFile(filepath.Join(dir, "tested"))
@@ -79,4 +89,15 @@ func TestServersGoesOnAfterAServerThatDoesNotStart(t *testing.T) {
 	assert.False(t, run.passed, run.output)
 	assert.Regexp(t, `failed on \S+/`+currentRedis+"\n", run.output)
 	assert.Equal(t, []string{valkey}, run.tested)
+}
+
+func TestServersFailsIfItsArgumentsSelectNoTest(t *testing.T) {
+	all := []string{currentRedis, valkey}
+	run := runServersWith(t, []string{"-run", "TestMissing"}, all)
+	assert.False(t, run.passed, run.output)
+	assert.Regexp(t, `guard/redisstore has no test that matches .*-run TestMissing\n`, run.output)
+
+	run = runServersWith(t, []string{"-run", "TestContract"}, all)
+	assert.True(t, run.passed, run.output)
+	assert.Equal(t, all, run.tested)
 }
