@@ -19,7 +19,7 @@ import (
 
 // compare starts a program for each commit, with the same arguments and the file of one
 // server. So these come here too, and measure.
-func (c *config) compare(stdout io.Writer) error {
+func (c *config) compare(plan []work.Workload, stdout io.Writer) error {
 	if commit := against.Commit(); commit != "" {
 		log.SetPrefix(commit + " ")
 		dir, err := proc.Dir()
@@ -28,10 +28,6 @@ func (c *config) compare(stdout io.Writer) error {
 		}
 		defer os.RemoveAll(dir) // The reaper would remove it only a moment after the comparison has ended.
 		return against.Answer(os.Stdin, stdout, func(wait func() bool) ([]work.Result, error) {
-			plan, err := c.plan()
-			if err != nil {
-				return nil, err
-			}
 			r, err := c.measure(c.redis, plan, wait)
 			if err != nil {
 				return nil, err
@@ -63,6 +59,9 @@ func (c *config) compareOn(ctx context.Context, servers []redisServer, stdout io
 		sides, err := pair.Run(ctx, slices.Concat(c.args, []string{"-redis", s.bin})) // The last -redis counts.
 		if err != nil {
 			return err
+		}
+		if len(sides[1].Results) == 0 {
+			return errNothingMeasured
 		}
 		if _, err := fmt.Fprintf(stdout, "On %s:\n\n%s\n", s.version, report.Compare(sides[0], sides[1])); err != nil {
 			return err

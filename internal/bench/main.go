@@ -14,7 +14,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/pprof"
-	"slices"
 	"strings"
 	"time"
 
@@ -124,45 +123,13 @@ func split(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
-// plan is what is run.
-func (c *config) plan() ([]work.Workload, error) {
-	all := work.Full()
-	if c.quick {
-		all = work.Quick()
-	}
-	if c.against != "" {
-		all = work.Turns()
-	}
-	var plan []work.Workload
-	for _, w := range all {
-		if len(c.workloads) > 0 && !slices.Contains(c.workloads, w.Name) {
-			continue
-		}
-		w.Load.Shapes = slices.DeleteFunc(w.Load.Shapes, func(s work.Shape) bool { return !strings.Contains(s.String(), c.shape) })
-		if c.reps > 0 {
-			w.Load.Reps, w.Load.Outages = c.reps, 0
-			for i := range w.Load.Shapes {
-				w.Load.Shapes[i].Reps = 0
-			}
-		}
-		if c.dur > 0 {
-			w.Load.Dur = c.dur
-		}
-		plan = append(plan, w)
-	}
-	if len(plan) == 0 {
-		return nil, fmt.Errorf("no workload of %q", c.workloads)
-	}
-	return plan, nil
-}
-
 func (c *config) run(stdout io.Writer) error {
-	if c.against != "" {
-		return c.compare(stdout)
-	}
 	plan, err := c.plan()
 	if err != nil {
 		return err
+	}
+	if c.against != "" {
+		return c.compare(plan, stdout)
 	}
 	if c.out != "" {
 		if err := os.MkdirAll(c.out, 0o755); err != nil {
@@ -194,6 +161,9 @@ func (c *config) page(plan []work.Workload) (*report.Page, error) {
 	r, err := c.profiled(first.bin, plan)
 	if err != nil {
 		return nil, err
+	}
+	if len(r.Results) == 0 {
+		return nil, errNothingMeasured
 	}
 	page := &report.Page{Redis: first.version, Current: first.current, Results: r.Results}
 	versions := first.version

@@ -13,9 +13,11 @@ import (
 // hangs is how long after its time an acquire of a free lock is ended.
 const hangs = 3 * time.Second
 
+var w1Shape = Shape{Goroutines: 1}
+
 // W1 is one goroutine that acquires and releases a free lock.
 func W1(r *Run, l Load) error {
-	shape := Shape{Goroutines: 1}
+	shape := w1Shape
 	open, done, err := r.open("w1", shape)
 	if err != nil {
 		return err

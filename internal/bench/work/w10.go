@@ -26,7 +26,7 @@ func W11(r *Run, l Load) error {
 		defer db.Close()
 		for _, shape := range l.Shapes {
 			for rep := range r.reps(shape, l) {
-				for _, c := range turn(r.of("w10", shape), rep) {
+				for _, c := range turn(r.of("w11", shape), rep) {
 					m, err := r.w11(db, c, shape, shape.dur(l))
 					r.record("w11", shape, c.Name, rep, m, err)
 				}
@@ -51,7 +51,7 @@ func (r *Run) w11(db *sql.DB, c contest.Contestant, shape Shape, dur time.Durati
 }
 
 func (r *Run) onMySQL(workload string, measure func() error) error {
-	if len(r.of("w10", Shape{})) == 0 {
+	if len(r.of(workload, Shape{})) == 0 {
 		return nil
 	}
 	db, err := mysqlserver.Start(mysqlserver.MySQL)

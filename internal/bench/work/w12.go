@@ -21,11 +21,7 @@ const drainWithin = 30 * time.Second
 func W12(r *Run, l Load) error { return r.eachLink(l, r.w12) }
 
 func (r *Run) w12(shape Shape, l Load) error {
-	contestantsOf := "w2"
-	if shape.One {
-		contestantsOf = "w3"
-	}
-	fleets, done, err := r.openFleets(contestantsOf, shape)
+	fleets, done, err := r.openFleets("w12", shape)
 	if err != nil {
 		return err
 	}

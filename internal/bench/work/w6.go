@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/bench/contest"
@@ -26,8 +28,9 @@ type condition struct {
 // String names the condition in results.
 func (c condition) String() string { return c.name }
 
-func conditions() []condition {
-	return []condition{
+// conditions returns those that the load selects.
+func (l Load) conditions() []condition {
+	all := []condition{
 		{name: "healthy"},
 		{
 			"1 of 5 frozen",
@@ -44,12 +47,13 @@ func conditions() []condition {
 			func(s []*server.Server) error { return errors.Join(s[3].Restart(), s[4].Restart()) },
 		},
 	}
+	return slices.DeleteFunc(all, func(c condition) bool { return !strings.Contains(c.name, l.condition) })
 }
 
 // W6 is a lock kept on a majority of five servers, some of them frozen or dead.
 func W6(r *Run, l Load) error {
 	for rep := range r.reps(Shape{}, l) {
-		for _, c := range conditions() {
+		for _, c := range l.conditions() {
 			if c.breaks != nil && l.Outages > 0 && rep >= l.Outages {
 				continue
 			}

@@ -41,6 +41,8 @@ type Load struct {
 
 	// Outages limits how many repetitions of W6 also break servers, which is slow. Zero means all.
 	Outages int
+
+	condition string // W6 measures only the conditions that have this in their names.
 }
 
 // Shape is one size of a workload. What does not apply to it is 0.
@@ -199,7 +201,7 @@ func (r *Run) newName() string {
 // of returns those that take part in a workload and shape.
 func (r *Run) of(workload string, s Shape) []contest.Contestant {
 	var of []contest.Contestant
-	for _, c := range contest.Of(workload, r.Names) {
+	for _, c := range contest.Of(contestantsOf(workload, s), r.Names) {
 		if len(s.Only) == 0 || slices.Contains(s.Only, c.Name) {
 			of = append(of, c)
 		}

@@ -66,6 +66,9 @@ func histories(more string) error {
 	flag.StringVar(&s.Save, "save", "", "folder for pages of histories that failed (default a new one)")
 	out := flag.String("out", "", "file for the verdicts (default ../../../docs/results/faults.md if all settings are run)")
 	flag.Parse()
+	if len(s.Settings()) == 0 {
+		return fmt.Errorf("-topology: no setting has %q in its name", s.Topology)
+	}
 	if *out == "" && s.Topology == "" && s.Histories > 0 {
 		*out = "../../../docs/results/faults.md"
 	}

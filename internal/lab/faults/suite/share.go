@@ -51,16 +51,22 @@ type Total struct {
 
 const pace = time.Millisecond
 
-// Do runs the share.
-func (s Share) Do() *Total {
-	t := &Total{Share: s, Began: time.Now()}
-	options := Options{Pace: pace, Save: s.Save}
+// Settings returns those that Topology selects.
+func (s Share) Settings() []world.Setting {
 	var settings []world.Setting
 	for _, one := range world.Settings {
 		if strings.Contains(one.String(), s.Topology) {
 			settings = append(settings, one)
 		}
 	}
+	return settings
+}
+
+// Do runs the share.
+func (s Share) Do() *Total {
+	t := &Total{Share: s, Began: time.Now()}
+	options := Options{Pace: pace, Save: s.Save}
+	settings := s.Settings()
 	var jobs []func()
 	var mu sync.Mutex
 	add := func(list *[]*Run, name string, play func(t *tb.T) *Run) {

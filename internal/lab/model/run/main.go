@@ -15,6 +15,7 @@ import (
 	"os"
 	"regexp"
 	"runtime/debug"
+	"slices"
 
 	"github.com/holdfast-go/holdfast/internal/lab/model"
 	"github.com/holdfast-go/holdfast/internal/lab/model/explore"
@@ -46,11 +47,12 @@ func run(match string, selected func(explore.Case) bool, trace bool, limit int, 
 	if err != nil {
 		return err
 	}
+	cases := slices.DeleteFunc(model.Cases(), func(c explore.Case) bool { return !selected(c) || !pattern.MatchString(c.Key()) })
+	if len(cases) == 0 {
+		return fmt.Errorf("model: the flags select no case (-match %q)", match)
+	}
 	wrong := 0
-	for _, c := range model.Cases() {
-		if !selected(c) || !pattern.MatchString(c.Key()) {
-			continue
-		}
+	for _, c := range cases {
 		r := c.Run(explore.Options{Hashed: c.Big, MaxStates: limit})
 		debug.FreeOSMemory() // the next case starts with none
 		row := model.Row(c, r)
