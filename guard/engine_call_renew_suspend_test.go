@@ -50,15 +50,18 @@ func TestSleepBeyondTheLeaseIsALossEvenIfTheKeyIsStillOurs(t *testing.T) {
 }
 
 func TestSleepIsNoticedByTheTick(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("a Guard checks periodically for a sleep of the machine only on Linux")
+	}
 	bubble(t, func(t *testing.T) {
 		g := newGuard(t, newFaults(), guard.TTL(30*time.Second))
 		h, err := guard.Acquire(t.Context(), g.Name("a"))
 		require.NoError(t, err)
+		ended := h.Context().Done() // Context reads the clock itself, so it must not be called after the sleep.
 		start := time.Now()
 		guard.Sleep(40 * time.Second)
-		ctx := h.Context().(interface{ Done() <-chan struct{} })
-		<-ctx.Done()
-		assert.LessOrEqual(t, time.Since(start), 250*time.Millisecond)
+		<-ended
+		assert.Equal(t, 250*time.Millisecond, time.Since(start))
 		require.ErrorIs(t, h.Release(), guard.ErrLost)
 		require.NoError(t, g.Close(t.Context()))
 	})
