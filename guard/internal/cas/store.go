@@ -123,9 +123,13 @@ func (s *Store) hideMargin(state *guard.State) {
 	}
 }
 
-// slack is how long a waiter of this process needs to notice its turn and to claim it.
+// slack is how long a waiter of this process needs to notice its turn and to claim it. On a distant server the
+// round trips decide. On a busy row reads stay quick while writes queue, and a claim that loses its race needs a
+// second write. If the turn were shorter than that, every claim would be late, and every waiter would join again.
 func (s *Store) slack() time.Duration {
-	return min(s.waiters.minPause()+8*time.Duration(s.trip.Load()), maxSlack).Round(10 * time.Millisecond)
+	byDistance := 8 * time.Duration(s.trip.Load())
+	byWrites := 2 * time.Duration(s.attempt.Load())
+	return min(s.waiters.minPause()+max(byDistance, byWrites), maxSlack).Round(10 * time.Millisecond)
 }
 
 // Renew implements [guard.Store].
