@@ -90,3 +90,25 @@ func TestOnlyItsOwnOutageDuringTheCallGivesOncePerMoreTime(t *testing.T) {
 		assert.Equal(t, tc.want, limit, name)
 	}
 }
+
+func TestOnlyAMySQLThatMayNotAnswerIsAllowedGoroutinesForEachNameAndGuard(t *testing.T) {
+	const guards = 2
+	for _, tc := range []struct {
+		on      Ground
+		faults  []world.Fault
+		perName int
+	}{
+		{on: MySQL, faults: []world.Fault{world.Freeze}, perName: 3 * guards},
+		{on: MariaDB, faults: []world.Fault{Migration, world.Partition}, perName: 3 * guards},
+		{on: MySQL, perName: 1},
+		{on: MySQL, faults: []world.Fault{Migration}, perName: 1},
+		{on: Kubernetes, faults: []world.Fault{world.Freeze}, perName: 1},
+		{on: Postgres, faults: []world.Fault{world.Freeze}, perName: 1},
+	} {
+		g := newGame(&Play{On: tc.on, Guards: make([]Settings, guards)}, &memory{})
+		for _, fault := range tc.faults {
+			g.troubles = append(g.troubles, &trouble{fault: fault, whom: everyone, from: g.began})
+		}
+		assert.Equal(t, tc.perName*len(names)+spare*guards, g.allowedGoroutinesLocked(0), "%s with %q", tc.on, tc.faults)
+	}
+}
