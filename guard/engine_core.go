@@ -37,6 +37,7 @@ type core struct {
 	releasing renew.Gate      // It paces a burst of releases.
 	hasSaved  atomic.Bool     // A value was saved, which shows that saving works through the store's layers.
 	begun     runs.Begun      // It has the due times that jobs have begun. Only package job uses it.
+	checks    runs.Window     // It paces a burst of jobs that are due together. Only package job uses it.
 
 	// mu is written Guard.mu in comments. It protects all fields below, the queues, and part of each [call].
 	mu sync.Mutex

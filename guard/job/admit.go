@@ -6,36 +6,101 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-// If thousands of jobs look at once, their requests time out in the process's own queues and are
-// sent again. So a process has a limited number of permits for looks.
+// If thousands of jobs look at once, their requests time out in the queues of the process or the store, and are
+// sent again. So a look needs a permit, which counts against two limits: maxLooks for the process, and the
+// [runs.Window] of its Guard, which follows the speed of the store.
 const (
-	maxLooks  = 512
-	permitTTL = 500 * time.Millisecond // An unreachable store must not hold up the jobs of another.
+	maxLooks = 512
+
+	// A permit expires, because an unreachable server must not hold up the jobs on another. It is renewed while the
+	// store is congested, since more looks would only overload it.
+	permitTTL = 500 * time.Millisecond
 )
 
-// Waiters poll these counters, because a channel could not be shared between synctest bubbles.
-var looking, waiting atomic.Int64
+// These count the looks of the process.
+var (
+	looking atomic.Int64 // They have a permit.
+	waiting atomic.Int64 // They wait for one, at either limit.
+	polling atomic.Int64 // They wait at maxLooks. They poll, because a channel could not be shared between synctest bubbles.
+)
 
-// backlog estimates how long the looks that wait for a permit will take.
-func backlog() time.Duration { return min(time.Duration(waiting.Load())*400*time.Microsecond, maxPoll) }
+// backlog estimates how long the looks will take that exceed the limit of the process.
+func backlog() time.Duration {
+	excess := max(looking.Load()+waiting.Load()-maxLooks, 0)
+	return min(time.Duration(excess)*400*time.Microsecond, maxPoll)
+}
 
 // admit waits for a permit, or until ctx ends. release may be called more than once.
-func admit(ctx context.Context) (release func()) {
+func admit(ctx context.Context, window *runs.Window) (release func()) {
+	waiting.Add(1)
+	defer waiting.Add(-1)
+	if !window.Enter(ctx) {
+		return func() {}
+	}
 	for looking.Add(1) > maxLooks && ctx.Err() == nil {
 		looking.Add(-1)
 		// All waiters together poll about 40,000 times a second, however many they are.
 		select {
-		case <-time.After(time.Millisecond + rand.N(time.Duration(waiting.Add(1))*50*time.Microsecond)):
+		case <-time.After(time.Millisecond + rand.N(time.Duration(polling.Add(1))*50*time.Microsecond)):
 		case <-ctx.Done():
 		}
-		waiting.Add(-1)
+		polling.Add(-1)
 	}
-	free := sync.OnceFunc(func() { looking.Add(-1) })
-	expiry := time.AfterFunc(permitTTL, free)
-	return func() {
-		expiry.Stop()
-		free()
+	return newPermit(window).release
+}
+
+// permit is counted in looking and in a window until it is released.
+type permit struct {
+	window *runs.Window
+
+	mu     sync.Mutex
+	expiry *time.Timer // It is nil once the permit is released.
+}
+
+func newPermit(window *runs.Window) *permit {
+	p := &permit{window: window}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.expiry = time.AfterFunc(permitTTL, p.expireOrRenew)
+	return p
+}
+
+func (p *permit) expireOrRenew() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.expiry == nil {
+		return
+	}
+	if p.window.IsCongested() {
+		p.expiry.Reset(permitTTL)
+		return
+	}
+	p.window.Widen() // Otherwise a few looks at a time would meet an outage, and all others would wait behind them.
+	p.releaseLocked()
+}
+
+func (p *permit) release() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.expiry != nil {
+		p.releaseLocked()
+	}
+}
+
+func (p *permit) releaseLocked() {
+	p.expiry.Stop()
+	p.expiry = nil
+	p.window.Leave()
+	looking.Add(-1)
+}
+
+// noteAnswer passes the time of a read to the Guard's window. Only the reads of Run count, since no other call enters it.
+func (r *replica) noteAnswer(sent time.Time) {
+	if r.checks != nil {
+		r.checks.Answered(time.Since(sent))
 	}
 }

@@ -40,6 +40,19 @@
 // If the answer to the save of an outcome is lost, [Run] reports the outcome to observers once it finds it
 // in the record. [RunDue], [Repeat] and [RunNow] return an error instead.
 //
+// # Many jobs that are due together
+//
+// Under [Run], a Guard checks 16 jobs at once at first, and up to 448 while its reads come back quickly. A process checks
+// at most 512. Any number of jobs can run at once.
+//
+// So a slow store gets no more requests than a quick one, as long as it serves about 50 a second for each replica. The
+// price is that a job waits for its turn:
+//
+//   - On a store that keeps up, 500 jobs have begun after 11 round trips, where one job needs 4.
+//   - If the reads take over 400 ms longer than the quickest, for whatever reason, the Guard goes back to 16 at once.
+//   - A slow store keeps its share of the 512, so the jobs of a third store can wait behind those of two slow ones. A check
+//     on a silent store gives up its share after at most 2.5 s.
+//
 // # A changed schedule
 //
 // Each due time of a schedule in use is run, or has an entry in the history that says why not, also through

@@ -32,6 +32,7 @@ type replica struct {
 	name    guard.Name
 	about   guard.Call
 	fn      func(context.Context, time.Time) error
+	checks  *runs.Window // It is nil except under Run; see noteAnswer.
 
 	since   time.Time // policy.from by the local clock, until the store has answered
 	clock   clock
@@ -84,8 +85,10 @@ func newScheduled(ctx context.Context, n guard.Name, s Schedule, fn func(context
 }
 
 func (r *replica) fetch(ctx context.Context) (guard.Saved, error) {
+	asked := time.Now()
 	saved, err := guard.LoadSaved(ctx, r.name)
 	if err == nil {
+		r.noteAnswer(asked)
 		if r.clock = clockOf(saved); r.from.IsZero() {
 			r.from = r.clock.at(r.since)
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 // Run calls fn under the lock n at each due time of s. Call it on every replica. due is in the zone
@@ -34,6 +35,7 @@ func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Cont
 		return invalid("RequireSuccess is for RunDue, since Run does not return after a run; watch job.Status instead")
 	}
 	defer guard.ReportJob(ctx, n, guard.JobEvent{Kind: guard.JobStopped})
+	r.checks = runs.WindowOf(n)
 	w := &watcher{replica: r}
 	var release func()
 	var ran bool // The latest look has called fn.
@@ -46,7 +48,7 @@ func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Cont
 	defer stop(nil)
 	r.standby = standby
 	for ctx.Err() == nil && err == nil && !r.stopped() {
-		release, ran = admit(ctx), false
+		release, ran = admit(ctx, r.checks), false
 		// A look grows its stack, which an idle job should not keep.
 		looked := make(chan struct{})
 		var pause time.Duration
