@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/guardtest"
 	"github.com/holdfast-go/holdfast/guard/memstore"
@@ -49,6 +50,13 @@ func (f flawed) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
 		_ = f.change(ctx, l, func(at *record) { at.end = time.Now().Add(l.TTL) })
 	case "caps":
 		l.TTL = min(l.TTL, 2*time.Second)
+	case "revives":
+		f.mu.Lock()
+		if at := f.names[l.Name]; at.owner == l.Owner {
+			at.extend(time.Now().Add(l.TTL))
+			f.names[l.Name] = at
+		}
+		f.mu.Unlock()
 	}
 	return f.smallest.Renew(ctx, l)
 }
@@ -59,6 +67,33 @@ type trusting struct{ *memstore.Store }
 func (s trusting) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.Version, error) {
 	l.Owner, l.Grace = "", true
 	return s.Store.Save(ctx, l, v)
+}
+
+// revivingPermits grants a permit anew if it is renewed after it has expired.
+type revivingPermits struct{ *memstore.Store }
+
+func (s revivingPermits) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
+	renewed, err := s.Store.Renew(ctx, l)
+	if errors.Is(err, guard.ErrLost) && l.Places > 0 {
+		return s.Acquire(ctx, l.Request)
+	}
+	return renewed, err
+}
+
+// clockTokens takes the token from its clock alone when it grants a name that it has refused before.
+type clockTokens struct {
+	*memstore.Store
+	refused sync.Map
+}
+
+func (s *clockTokens) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
+	l, err := s.Store.Acquire(ctx, r)
+	if err != nil {
+		s.refused.Store(r.Name, nil)
+	} else if _, isContended := s.refused.LoadAndDelete(r.Name); isContended {
+		l.Token = max(r.Floor, fence.Token(l.Time.UnixMicro()))
+	}
+	return l, err
 }
 
 // badLister lists jobs with one flaw.
@@ -98,6 +133,10 @@ func withFlaw(flaw string) guardtest.Config {
 		c.New = func(*testing.T) guard.Store {
 			return guard.Stack(trusting{memstore.New()}, func(next guard.Store) guard.Store { return far{Store: next} })
 		}
+	case "revives permits":
+		c.NoPlaces, c.New = false, func(*testing.T) guard.Store { return revivingPermits{memstore.New()} }
+	case "clock tokens":
+		c.NoNode, c.NoQueue, c.New = false, false, func(*testing.T) guard.Store { return &clockTokens{Store: memstore.New()} }
 	case "incomplete", "unstoppable", "uncancelled":
 		c.New = func(*testing.T) guard.Store { return badLister{memstore.New(), flaw} }
 	case "watching":
@@ -123,6 +162,11 @@ func TestAFlawedStoreIsRefused(t *testing.T) {
 		{"shortens", "a_long_renewal", "--- FAIL"},
 		{"caps", "a_long_renewal", "Renew never shortens a lease"},
 		{"caps", "through_an_outage", "is over"},
+		{"revives", "an_expired_lease", "Renew does not revive"},
+		{"revives permits", "an_expired_permit.*free", "Renew does not revive"},
+		{"revives permits", "an_expired_permit.*beside", "Renew does not revive"},
+		{"clock tokens", "of_a_contended_name", "rises from the last one after a refusal"},
+		{"clock tokens", "of_a_waiter", "rises from the last one for a waiter"},
 		{"trusting", "only_the_exclusive", "another owner"},
 		{"incomplete", "job_records", "every job record is listed"},
 		{"unstoppable", "job_records", "stops when each returns false"},

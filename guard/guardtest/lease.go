@@ -103,7 +103,7 @@ func (s *suite) expires() {
 	r := s.request()
 	r.TTL = 200 * time.Millisecond
 	l := s.acquire(r)
-	next := s.eventually(s.request(), 2*time.Second)
+	next := s.eventually(s.request(), expiresWithin)
 	assert.False(s, time.Now().Before(l.Until), "the local end comes first")
 	_, err := s.Renew(s.Context(), l)
 	require.ErrorIs(s, err, guard.ErrLost)

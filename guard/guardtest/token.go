@@ -73,3 +73,54 @@ func (s *suite) renewsOwnToken() {
 	}
 	require.NoError(s, s.Release(s.Context(), l))
 }
+
+// aheadOfTheClock acquires the name with a token that the store's clock does not reach during the test. Only then does
+// it show whether the next token comes from the last one, as it must after the clock was set back.
+func (s *suite) aheadOfTheClock() guard.Lease {
+	s.Helper()
+	r := s.request()
+	r.Floor = fence.Token(time.Now().Add(10 * time.Minute).UnixMicro())
+	return s.acquire(r)
+}
+
+func (s *suite) assertRises(last, next guard.Lease, when string) {
+	s.Helper()
+	assert.GreaterOrEqual(s, next.Token, last.Token+guard.TokensPerGrant, "a token rises from the last one %s", when)
+}
+
+// contendedTokensRise reaches the grants that a store may make apart from that of a name which was simply released.
+func (s *suite) contendedTokensRise() {
+	const short = 200 * time.Millisecond
+	last := s.aheadOfTheClock()
+	next := func(ttl time.Duration, when string) {
+		s.Helper()
+		r := s.request()
+		r.TTL = ttl
+		l := s.eventually(r, s.lasting(short)+expiresWithin)
+		s.assertRises(last, l, when)
+		last = l
+	}
+
+	_ = s.refused(s.request())
+	require.NoError(s, s.Release(s.Context(), last))
+	next(short, "after a refusal")
+
+	next(longTTL, "after an expiry")
+
+	last.Rest = short
+	require.NoError(s, s.Release(s.Context(), last))
+	next(longTTL, "after a cool-down")
+
+	require.NoError(s, s.Release(s.Context(), guard.Lease{Request: last.Request}))
+	next(longTTL, "after an abandonment")
+	require.NoError(s, s.Release(s.Context(), last))
+}
+
+func (s *suite) waitersTokenRises() {
+	last, waiter := s.aheadOfTheClock(), s.queued()
+	held := s.waits(waiter)
+	require.NoError(s, s.Release(s.Context(), last))
+	next := s.woken(waiter, held, time.Second)
+	s.assertRises(last, next, "for a waiter")
+	require.NoError(s, s.Release(s.Context(), next))
+}
