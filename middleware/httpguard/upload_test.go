@@ -24,7 +24,8 @@ func smallWindows(server *http.Server) {
 }
 
 // oneConnection serves HTTP/2 without a network, and returns a function that uploads size bytes and returns the status.
-func oneConnection(t *testing.T, server *http.Server) (upload func(size int) int) {
+// The body begins that long after the headers.
+func oneConnection(t *testing.T, server *http.Server) (upload func(size int, after time.Duration) int) {
 	var protocols http.Protocols
 	protocols.SetUnencryptedHTTP2(true)
 	server.Protocols = &protocols
@@ -42,8 +43,10 @@ func oneConnection(t *testing.T, server *http.Server) (upload func(size int) int
 		_, _ = conn.Close(), server.Close()
 	})
 	synctest.Wait() // The client has the server's settings then.
-	return func(size int) int {
-		request, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://shop/orders/42", bytes.NewReader(make([]byte, size)))
+	return func(size int, after time.Duration) int {
+		body := io.MultiReader(pauseOf(after), bytes.NewReader(make([]byte, size)))
+		request, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://shop/orders/42", body)
+		request.ContentLength = int64(size)
 		response, err := conn.RoundTrip(request)
 		if !assert.NoError(t, err) {
 			return 0
@@ -53,6 +56,14 @@ func oneConnection(t *testing.T, server *http.Server) (upload func(size int) int
 	}
 }
 
+// pauseOf is a reader that ends after that time, without data.
+type pauseOf time.Duration
+
+func (p pauseOf) Read([]byte) (int, error) {
+	time.Sleep(time.Duration(p))
+	return 0, io.EOF
+}
+
 func storeUpload(w http.ResponseWriter, r *http.Request) {
 	time.Sleep(10 * time.Millisecond) // The other uploads arrive meanwhile.
 	if _, err := io.Copy(io.Discard, r.Body); err != nil {
@@ -60,6 +71,8 @@ func storeUpload(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// The streams of a connection race for its window, and a holder that wins each time gets through with any settings.
+// So the first request sends its body only after the others have sent all that they can, which is the worst order.
 func TestUploadsOnOneHTTP2ConnectionTakeTurnsWithTheManualsSettings(t *testing.T) {
 	const size = 2 << 20
 	for name, tc := range map[string]struct {
@@ -80,11 +93,14 @@ func TestUploadsOnOneHTTP2ConnectionTakeTurnsWithTheManualsSettings(t *testing.T
 				upload := oneConnection(t, server)
 				statuses := make([]int, tc.uploads)
 				var uploads sync.WaitGroup
-				for i := range statuses {
-					uploads.Go(func() { statuses[i] = upload(size) })
+				uploads.Go(func() { statuses[0] = upload(size, time.Millisecond) })
+				synctest.Wait()
+				for i := 1; i < tc.uploads; i++ {
+					uploads.Go(func() { statuses[i] = upload(size, 0) })
 				}
 				uploads.Wait()
 				if tc.stall {
+					assert.Equal(t, http.StatusOK, statuses[0], "the holder goes on once the others have given up")
 					assert.Contains(t, statuses, http.StatusConflict)
 				} else {
 					assert.Equal(t, slices.Repeat([]int{http.StatusOK}, tc.uploads), statuses)
@@ -103,7 +119,7 @@ func TestOnlyABodyThatExceedsTheServersWindowShortensTheWait(t *testing.T) {
 			time.AfterFunc(3*time.Second, l.rival(t, time.Minute))
 			server := &http.Server{Handler: routed(byID(l, httpguard.ReadAhead(0)), storeUpload), ReadTimeout: 2 * time.Second}
 			smallWindows(server)
-			assert.Equal(t, want, oneConnection(t, server)(size))
+			assert.Equal(t, want, oneConnection(t, server)(size, 0))
 			require.NoError(t, l.Close(t.Context()))
 		})
 	}
