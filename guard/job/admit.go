@@ -2,6 +2,7 @@ package job
 
 import (
 	"context"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -35,12 +36,10 @@ func backlog() time.Duration {
 }
 
 // admit waits for a permit, or until ctx ends. release may be called more than once.
-func admit(ctx context.Context, window *runs.Window) (release func()) {
+func (r *replica) admit(ctx context.Context) (release func()) {
 	waiting.Add(1)
 	defer waiting.Add(-1)
-	if !window.Enter(ctx) {
-		return func() {}
-	}
+	p := &permit{window: r.checks, isInWindow: r.enterWindow(ctx)}
 	for looking.Add(1) > maxLooks && ctx.Err() == nil {
 		looking.Add(-1)
 		// All waiters together poll about 40,000 times a second, however many they are.
@@ -50,23 +49,46 @@ func admit(ctx context.Context, window *runs.Window) (release func()) {
 		}
 		polling.Add(-1)
 	}
-	return newPermit(window).release
+	p.startExpiry()
+	return p.release
 }
 
-// permit is counted in looking and in a window until it is released.
+// enterWindow waits for room in the Guard's window, and reports whether it got that. A window cannot tell a congested
+// store from a bad link, where waiting is of no use. So a look goes past it well before its run could be missed.
+func (r *replica) enterWindow(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, r.timeUntilMissed()/4)
+	defer cancel()
+	return r.checks.Enter(ctx)
+}
+
+// timeUntilMissed returns for how long a run that is due now may still begin.
+func (r *replica) timeUntilMissed() time.Duration {
+	now, left := r.clock.now(), time.Duration(math.MaxInt64)
+	if r.from.IsZero() { // The store's time is not known yet.
+		now = time.Now()
+	}
+	if next := r.calendar.next(now); !next.IsZero() {
+		left = next.Sub(now)
+	}
+	if r.catchUp > 0 {
+		left = min(left, r.catchUp)
+	}
+	return left
+}
+
+// permit is counted in looking until it is released.
 type permit struct {
-	window *runs.Window
+	window     *runs.Window
+	isInWindow bool // It is counted in the window too.
 
 	mu     sync.Mutex
 	expiry *time.Timer // It is nil once the permit is released.
 }
 
-func newPermit(window *runs.Window) *permit {
-	p := &permit{window: window}
+func (p *permit) startExpiry() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.expiry = time.AfterFunc(permitTTL, p.expireOrRenew)
-	return p
 }
 
 func (p *permit) expireOrRenew() {
@@ -94,7 +116,9 @@ func (p *permit) release() {
 func (p *permit) releaseLocked() {
 	p.expiry.Stop()
 	p.expiry = nil
-	p.window.Leave()
+	if p.isInWindow {
+		p.window.Leave()
+	}
 	looking.Add(-1)
 }
 

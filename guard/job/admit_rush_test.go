@@ -105,7 +105,7 @@ type rush struct {
 }
 
 // startRush starts that many jobs on each replica. They are idle when it returns, and the store is quick until then.
-func startRush(t *testing.T, replicas, jobs int, s job.Schedule) *rush {
+func startRush(t *testing.T, replicas, jobs int, s job.Schedule, opts ...job.Option) *rush {
 	t.Helper()
 	r := &rush{store: &pacedStore{Store: memstore.New()}}
 	var running sync.WaitGroup
@@ -119,7 +119,7 @@ func startRush(t *testing.T, replicas, jobs int, s job.Schedule) *rush {
 		})
 		for i := range jobs {
 			name := locks.Name(strconv.Itoa(i))
-			running.Go(func() { assert.ErrorIs(t, job.Run(t.Context(), name, s, r.note), context.Canceled) })
+			running.Go(func() { assert.ErrorIs(t, job.Run(t.Context(), name, s, r.note, opts...), context.Canceled) })
 			synctest.Wait()
 		}
 	}
@@ -241,4 +241,42 @@ func TestTheSilentServersOfAClusterDelayTheJobsOnAnotherBySeconds(t *testing.T) 
 		runs, _ := r.runs()
 		assert.Equal(t, 10, runs)
 	})
+}
+
+// On these links the reads look as if they were queueing, although the store serves any number at once.
+func TestABadLinkCostsNoRun(t *testing.T) {
+	const jobs = 200
+	jitters := func(random seeded.Rand, _ time.Duration) time.Duration {
+		return 50*time.Millisecond + random.Duration(800*time.Millisecond)
+	}
+	slowsDown := func(_ seeded.Rand, sinceDue time.Duration) time.Duration {
+		if sinceDue < 5*time.Millisecond {
+			return 5 * time.Millisecond
+		}
+		return 450 * time.Millisecond
+	}
+	for name, tc := range map[string]struct {
+		trip     func(random seeded.Rand, sinceDue time.Duration) time.Duration
+		schedule job.Schedule
+		opts     []job.Option
+		dueTimes int
+	}{
+		"it jitters":               {trip: jitters, schedule: job.Every(10 * time.Second), dueTimes: 6},
+		"it slows down in a burst": {trip: slowsDown, schedule: job.Every(10 * time.Second), dueTimes: 6},
+		"with CatchUp":             {trip: jitters, schedule: hourly, opts: []job.Option{job.CatchUp(10 * time.Second)}, dueTimes: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFleet(t, func(t *testing.T, f *fleet) {
+				f.at("59m45s")
+				r, random, due := startRush(t, 1, jobs, tc.schedule, tc.opts...), seeded.New(), f.start.Add(time.Hour)
+				before, _ := r.runs()
+				r.slowDown(func(ctx context.Context, name string) error {
+					return afterTrip(tc.trip(random, time.Since(due)))(ctx, name)
+				})
+				f.at("1h59s")
+				runs, _ := r.runs()
+				assert.Equal(t, tc.dueTimes*jobs, runs-before)
+			})
+		})
+	}
 }

@@ -48,7 +48,7 @@ func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Cont
 	defer stop(nil)
 	r.standby = standby
 	for ctx.Err() == nil && err == nil && !r.stopped() {
-		release, ran = admit(ctx, r.checks), false
+		release, ran = r.admit(ctx), false
 		// A look grows its stack, which an idle job should not keep.
 		looked := make(chan struct{})
 		var pause time.Duration

@@ -98,9 +98,9 @@ func TestAWindowIsCongestedForTwoSecondsAfterAReadHasQueued(t *testing.T) {
 		w.Answered(time.Second)
 		assert.False(t, w.IsCongested(), "a distant store is not congested")
 		w.Answered(1200 * time.Millisecond)
-		time.Sleep(2*time.Second - 1)
+		time.Sleep(2*time.Second - time.Nanosecond)
 		assert.True(t, w.IsCongested())
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		assert.False(t, w.IsCongested())
 	})
 }
