@@ -54,9 +54,9 @@
 //   - Processes that ask at the same moment each send a write, and the holder's requests wait behind those. Unless the
 //     TTL lasts for five commits for each of them, the first holder can lose its lease, and its release can end with
 //     guard.ErrUnavailable.
-//   - A killed waiter keeps its turn for 300 ms plus a margin of at most 5 s. The margin is eight round trips, or twice the
-//     time of its process's last write if that is more. Many that are killed together hold up the name for up to a TTL,
-//     2 s and that margin.
+//   - A killed waiter keeps its turn for 300 ms plus a margin of at most 5 s. The margin is eight round trips, or if that
+//     is more, twice the time of its process's last write before it joined the queue. Many that are killed together hold
+//     up the name for up to a TTL, 2 s and that margin.
 //   - A process that is killed just after its request has gone to the inbox can still get the name, which then stays
 //     taken for one TTL.
 //   - A waiter's turn counts from before the release reaches the server, so a release from far away, such as 250 ms,
