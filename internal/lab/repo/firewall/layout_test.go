@@ -35,7 +35,7 @@ var (
 		acquire runUnder trackWork callOf enclosing originKey originOf
 		call call.run call.term call.token call.report call.noteEnd call.innerCause call.reachedMaxHold
 		demand.guard demand.name demand.plan
-		core newCore core.offerRecheck core.begun core.hasSaved core.health core.retryRequest
+		core newCore core.offerRecheck core.begun core.checks core.hasSaved core.health core.retryRequest
 		core.store safeStore.Store safeStore.Acquire safeStore.Renew safeStore.Release
 		core.close core.shutdown core.beginDrain core.keepTracking core.closed core.closedFor core.isSealed`)
 
