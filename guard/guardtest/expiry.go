@@ -12,8 +12,8 @@ import (
 // expiresWithin is how long a store may take to end a short lease, without Config.Late.
 const expiresWithin = 2 * time.Second
 
-// staysExpired lets a lease expire that nobody else asks for, so that the store may still have its entry. The lease
-// has that many permits, and that many other holders beside it.
+// staysExpired lets a lease expire while nobody asks for its name, so that the store may still have its entry. permits
+// is 0 for an exclusive lock, and others is the number of further holders, whose leases stand.
 func (s *suite) staysExpired(permits, others int) {
 	var standing []guard.Lease
 	for range others {
@@ -34,8 +34,8 @@ func (s *suite) staysExpired(permits, others int) {
 }
 
 // awaitExpiry returns once the store itself counts l as ended, which may be well after l.Until. It must not ask for
-// the name, since a grant would replace l. So the store first has to end a later lease on another name. Then its
-// Inspector has to show only the other holders, or else all the time has to pass that the suite allows for an expiry.
+// the name, since a grant would replace l. So it waits until the store has ended a later lease on another name, and
+// then until Inspect shows only the other holders. Without an Inspector it waits as long as the suite allows for an expiry.
 func (s *suite) awaitExpiry(l guard.Lease, others int) {
 	s.Helper()
 	limit := time.Now().Add(l.TTL + expiresWithin + s.late)

@@ -88,7 +88,7 @@ func (s *suite) assertRises(last, next guard.Lease, when string) {
 	assert.GreaterOrEqual(s, next.Token, last.Token+guard.TokensPerGrant, "a token rises from the last one %s", when)
 }
 
-// contendedTokensRise reaches the grants that a store may make apart from that of a name which was simply released.
+// contendedTokensRise checks the grants that follow contention, for which a store often has code of its own.
 func (s *suite) contendedTokensRise() {
 	const short = 200 * time.Millisecond
 	last := s.aheadOfTheClock()

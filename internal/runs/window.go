@@ -14,8 +14,9 @@ const (
 	// maxSize leaves 64 of the 512 permits of a process to other Guards.
 	minSize, maxSize = 16, 448
 
-	// What a read takes longer than the quickest one counts as queueing. A growing Window overshoots by a factor of about
-	// three, and a request is repeated once it takes a second. The gap lets it grow on a link whose times vary by themselves.
+	// The time by which a read exceeds the quickest one counts as queueing. These limits keep that below the second after
+	// which a request is repeated, although a growing Window overshoots by a factor of about three. Between them the size
+	// stays, so that jitter alone does not shrink it.
 	growBelow, shrinkAbove = 200 * time.Millisecond, 400 * time.Millisecond
 
 	// A burst is over once no more than half of a Window has been in use for this long.
@@ -47,7 +48,7 @@ type Window struct {
 	quickest time.Duration // The quickest read of this burst stands for the round trip.
 }
 
-// Enter waits for room, and reports whether it got that before ctx ended. The caller must then call Leave.
+// Enter waits for room, and reports false if ctx ends first. After true, the caller must call Leave.
 func (w *Window) Enter(ctx context.Context) bool {
 	admitted := w.enterOrQueue()
 	if admitted == nil {
