@@ -182,6 +182,10 @@ func succeed(context.Context, time.Time) error { return nil }
 
 func takes(d time.Duration) work {
 	return func(ctx context.Context, _ time.Time) error {
+		// Goroutines of one bubble that read from expired timers at once crash the race detector: https://go.dev/issue/78156.
+		if d <= 0 {
+			return nil
+		}
 		select {
 		case <-time.After(d):
 			return nil

@@ -31,6 +31,10 @@ func roundTrip[In, Out any](ctx context.Context, n node, request func(context.Co
 	if n.trip == refusing {
 		return zero, errNetwork
 	}
+	// Goroutines of one bubble that read from expired timers at once crash the race detector: https://go.dev/issue/78156.
+	if n.trip == 0 {
+		return request(ctx, in)
+	}
 	select {
 	case <-time.After(n.trip):
 		return request(ctx, in)

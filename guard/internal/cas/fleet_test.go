@@ -66,6 +66,10 @@ func must[T any](v T, err error) T {
 }
 
 func pause(ctx context.Context, d time.Duration) error {
+	// Goroutines of one bubble that read from expired timers at once crash the race detector: https://go.dev/issue/78156.
+	if d <= 0 {
+		return nil
+	}
 	select {
 	case <-time.After(d):
 		return nil
