@@ -169,7 +169,7 @@ func begun(r *http.Request) bool {
 	case bool:
 		return v
 	case *trackedWork:
-		return scope.Progressed(v.out.ctx) || v.unlocked.Load()
+		return scope.Progressed(v.out.progress.ctx) || v.unlocked.Load()
 	}
 	return false
 }

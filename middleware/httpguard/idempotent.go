@@ -161,9 +161,9 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 	}
 	var lost atomic.Bool
 	ctx = context.WithValue(context.WithValue(ctx, claimedKey{name: c.name.String()}, true), lostKey{}, &lost)
-	out := newCapture(ctx, w)
+	out := newCapture(w, r)
 	inner := out.out.requestFor(context.WithValue(ctx, begunKey{}, true), r)
-	inner.Body = body
+	out.out.setRequestBody(body)
 	defer handBack(r, inner)
 
 	returned := false
@@ -177,15 +177,16 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 	if aborted := m.run(out, inner); aborted {
 		out.out.breakOff()
 	}
-	unknown, shielded := out.out.unstorable(), out.out.wasShielded()
-	answeredElsewhere := out.out.failed() || out.out.bypassed()
+	unknown, shielded := out.out.unfinished(), out.out.progress.wasShielded()
+	notes := out.out.progress.adapterNotes()
+	answeredElsewhere := notes.Failed || notes.Bypassed
 	free := unknown == nil && !answeredElsewhere && m.freesKey(out, lost.Load())
 	returned = true
 	done()
 	switch {
 	case unknown != nil:
 		c.finish(c.record(stateUnknown))
-		m.retract(&out.out, r, body, out.before, unknown)
+		m.retract(&out.out, r, body, out.before, &unfinishedError{unknown})
 		return
 	case answeredElsewhere: // The client gets another response than the one that could be stored.
 		c.finish(c.record(stateUnknown))

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/holdfast-go/holdfast/internal/httpadapter"
 )
 
 // response is what a handler did to its ResponseWriter. It is a stored format.
@@ -103,8 +101,10 @@ type capture struct {
 	flushed bool
 }
 
-func newCapture(ctx context.Context, w http.ResponseWriter) *capture {
-	return &capture{out: writer{ResponseWriter: w, ctx: ctx, notes: httpadapter.NotesOf(w)}, before: w.Header().Clone()}
+func newCapture(w http.ResponseWriter, r *http.Request) *capture {
+	c := &capture{before: w.Header().Clone()}
+	c.out.wrap(w, r, underIdempotent)
+	return c
 }
 
 func (c *capture) Header() http.Header    { return c.out.Header() }
@@ -113,7 +113,7 @@ func (c *capture) WriteHeader(status int) { c.out.WriteHeader(status) }
 // Write hides the errors of the connection, or a client that hangs up would stop the handler half-way.
 func (c *capture) Write(p []byte) (int, error) {
 	n, err := c.out.Write(p)
-	if accepted := n == len(p); accepted && c.out.sent {
+	if accepted := n == len(p); accepted && c.out.buffer.delivery != unsent {
 		return n, nil
 	}
 	return n, err
@@ -121,13 +121,13 @@ func (c *capture) Write(p []byte) (int, error) {
 
 // Flush fixes the status and headers, but sends nothing yet.
 func (c *capture) Flush() {
-	c.out.beginBody()
+	c.out.beginBody(byFlush)
 	c.flushed = true
 }
 
 // SetWriteDeadline lets a slow handler extend the server's WriteTimeout.
 func (c *capture) SetWriteDeadline(t time.Time) error {
-	return http.NewResponseController(c.out.ResponseWriter).SetWriteDeadline(t)
+	return http.NewResponseController(c.out.buffer.original).SetWriteDeadline(t)
 }
 
 // SetReadDeadline has nothing to limit, since the body has been read.
@@ -138,30 +138,31 @@ func (*capture) EnableFullDuplex() error { return nil }
 
 // chosen returns the handler's status, and the header as it was at that moment.
 func (c *capture) chosen() (int, http.Header) {
-	if c.out.status == 0 {
+	if c.out.buffer.status == 0 {
 		return http.StatusOK, c.Header()
 	}
-	return c.out.status, c.out.headers
+	return c.out.buffer.status, c.out.buffer.header
 }
 
 // response returns nil if the body has outgrown the buffer.
 func (c *capture) response() *response {
-	if c.out.sent {
+	if c.out.buffer.delivery != unsent {
 		return nil
 	}
 	status, header := c.chosen()
 	r := &response{
-		Status: status, Body: slices.Clone(c.out.draft), Flushed: c.flushed,
+		Status: status, Body: slices.Clone(c.out.buffer.held), Flushed: c.flushed,
 		Header: headerChanges(c.before, header), Trailer: headerChanges(header, c.Header()),
 	}
-	if r.mayBeginWithWrite() && needsDetection(header) && !c.out.implicit {
+	if r.mayBeginWithWrite() && needsDetection(header) && c.out.buffer.openedBy != byWrite {
 		r.Header = append(r.Header, explicitStatus)
 	}
 	return r
 }
 
 func (c *capture) send() {
-	if c.out.end(); c.flushed {
+	c.out.buffer.end()
+	if c.flushed {
 		_ = c.out.FlushError() // The client may be gone.
 	}
 }

@@ -13,13 +13,6 @@ import (
 // writerKey leads to the writer of the nearest middleware around a handler.
 type writerKey struct{ scope.Key }
 
-// requestFor returns the copy of r that the handler of w gets. Its context is a child of ctx.
-func (w *writer) requestFor(ctx context.Context, r *http.Request) *http.Request {
-	w.shared = w.Header()
-	w.request = r.WithContext(context.WithValue(ctx, writerKey{}, w))
-	return w.request
-}
-
 // enclosing returns the writer of the nearest middleware around ctx if w leads to it, and otherwise nil. A sub-request
 // has the same context, but another response.
 func enclosing(ctx context.Context, w http.ResponseWriter) *writer {
@@ -28,12 +21,6 @@ func enclosing(ctx context.Context, w http.ResponseWriter) *writer {
 		return nil
 	}
 	return outer
-}
-
-// wasShielded reports whether guard.RunToCompletion, on this lock or on one inside, has kept the end of the request
-// from the handler that has just returned.
-func (w *writer) wasShielded() bool {
-	return w.finished.Load() || scope.HasOvertime(w.ctx) && !w.ended()
 }
 
 // noteFinished tells the middlewares outside that the response in w is that of a handler which has finished.
@@ -52,13 +39,13 @@ func noteFinished(w http.ResponseWriter, r *http.Request, shielded bool) {
 	}
 }
 
-func (w *writer) markFinished()  { w.finished.Store(true) }
+func (w *writer) markFinished()  { w.progress.noteFinishedInside() }
 func (c *capture) markFinished() { c.out.markFinished() }
 
 // noteStatusOmitted tells the middlewares outside that the next Write to w stands for a WriteHeader too. They would
 // otherwise distrust its implicit 200, and replace a finished response if a deadline passes during the release.
 func noteStatusOmitted(ctx context.Context, w http.ResponseWriter) {
-	for outer := enclosing(ctx, w); outer != nil; outer = enclosing(outer.ctx, w) {
-		outer.statusOmitted.Store(true)
+	for outer := enclosing(ctx, w); outer != nil; outer = enclosing(outer.progress.ctx, w) {
+		outer.progress.noteStatusOmitted()
 	}
 }

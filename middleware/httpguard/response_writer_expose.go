@@ -20,20 +20,20 @@ const (
 func (w *writer) expose() http.ResponseWriter {
 	has := 0
 	f, h, c := flusher{w}, hijacker{w}, notifier{w}
-	if _, ok := w.ResponseWriter.(http.Flusher); ok {
+	if _, ok := w.buffer.original.(http.Flusher); ok {
 		has |= canFlush
 	}
-	if _, ok := w.ResponseWriter.(http.Hijacker); ok {
+	if _, ok := w.buffer.original.(http.Hijacker); ok {
 		has |= canHijack
 	}
-	p, ok := w.ResponseWriter.(http.Pusher)
+	p, ok := w.buffer.original.(http.Pusher)
 	if ok {
 		has |= canPush
 	}
-	if _, ok := w.ResponseWriter.(closeNotifier); ok {
+	if _, ok := w.buffer.original.(closeNotifier); ok {
 		has |= canCloseNotify
 	}
-	if _, ok := w.ResponseWriter.(io.ReaderFrom); ok && w.tracked {
+	if _, ok := w.buffer.original.(io.ReaderFrom); ok && w.under == underTrack {
 		switch r := (readerFrom{w}); has {
 		case canFlush | canHijack | canCloseNotify: // net/http, HTTP/1
 			return struct {

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/http"
 
-	"github.com/holdfast-go/holdfast/internal/httpadapter"
 	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
@@ -19,22 +18,20 @@ type exchange struct {
 	out     writer
 
 	ran, aborted, shielded bool
-	unfinished             *unfinishedError
+	unfinished             bool // The handler may have been cut short.
 }
 
 func (m *route) newExchange(w http.ResponseWriter, r *http.Request, body io.ReadCloser) *exchange {
-	_, read := body.(*buffered)
-	return &exchange{
-		route: m, request: r, body: body, before: maps.Clone(w.Header()),
-		out: writer{ResponseWriter: w, head: r.Method == http.MethodHead, read: read, notes: httpadapter.NotesOf(w)},
-	}
+	x := &exchange{route: m, request: r, body: body, before: maps.Clone(w.Header())}
+	x.out.wrap(w, r, underNew)
+	return x
 }
 
 // run calls the handler, and returns an error if that has left its response unfinished.
 func (x *exchange) run(ctx context.Context) error {
-	x.ran, x.out.ctx = true, ctx
+	x.ran = true
 	inner := x.out.requestFor(context.WithValue(ctx, begunKey{}, true), x.request)
-	inner.Body = x.body
+	x.out.setRequestBody(x.body)
 	defer handBack(x.request, inner)
 	returned := false
 	defer func() {
@@ -43,16 +40,17 @@ func (x *exchange) run(ctx context.Context) error {
 		case cancelledByGuard(ctx):
 			x.out.discard(x.before)
 		default: // Whoever recovers from the panic finds what the handler has written.
-			x.out.end()
+			x.out.buffer.end()
 		}
 	}()
 	x.aborted = x.route.run(x.out.expose(), inner)
 	returned = true
-	x.unfinished, x.shielded = x.out.unfinished(), x.out.wasShielded()
-	if x.unfinished != nil {
-		return x.unfinished.cause // Work around the route must not take a deadline for a lost lock.
+	cause := x.out.unfinished()
+	x.unfinished, x.shielded = cause != nil, x.out.progress.wasShielded()
+	if x.unfinished {
+		return cause // With an unfinishedError, work around the route would take a deadline for a lost lock.
 	}
-	if x.aborted || x.out.delegated() || saysUnfinished(x.out.status) {
+	if x.aborted || x.out.progress.adapterNotes().Delegated || saysUnfinished(x.out.buffer.status) {
 		scope.NoteGaveUp(ctx)
 	}
 	return nil
@@ -65,17 +63,17 @@ func saysUnfinished(status int) bool {
 
 // answer sends or retracts the response of a handler that has run. err is what the lock has made of run's error.
 func (x *exchange) answer(err error) {
-	if x.unfinished != nil {
+	if x.unfinished {
 		err = &unfinishedError{err}
 	}
 	switch out := &x.out; {
 	case x.aborted:
 		out.breakOff()
 	case err == nil:
-		out.end()
-		noteFinished(out.ResponseWriter, x.request, x.shielded)
-	case out.hijacked, out.status >= http.StatusInternalServerError: // Such a status promises nothing.
-		out.end()
+		out.buffer.end()
+		noteFinished(out.buffer.original, x.request, x.shielded)
+	case out.buffer.delivery == hijacked, out.buffer.status >= http.StatusInternalServerError: // Such a status promises nothing.
+		out.buffer.end()
 	default:
 		x.route.retract(out, x.request, x.body, x.before, err)
 	}

@@ -75,6 +75,6 @@ func (f *fallback) serve(w http.ResponseWriter, r *http.Request) {
 		work.unlocked.Store(true)
 	}
 	x := f.route.newExchange(w, r, body)
-	x.out.notes = f.notes
+	x.out.progress.useNotes(f.notes)
 	x.answer(x.run(ctx))
 }

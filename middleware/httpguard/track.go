@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/internal/httpadapter"
 )
 
 // Track returns a middleware that makes each request running work of locks, as guard.Guard.Track does. A
@@ -46,7 +45,8 @@ func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer done()
-	out := &writer{ResponseWriter: w, ctx: ctx, head: r.Method == http.MethodHead, over: true, tracked: true, notes: httpadapter.NotesOf(w)}
+	out := new(writer)
+	out.wrap(w, r, underTrack)
 	if !begun(r) {
 		ctx = context.WithValue(ctx, begunKey{}, &trackedWork{out: out})
 	}
@@ -65,11 +65,11 @@ func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	}
 	returned = true
-	if err := out.unfinishedBehindRouter(); err != nil {
-		m.retract(out, r, r.Body, before, err)
+	if cause := out.unfinished(); cause != nil {
+		m.retract(out, r, r.Body, before, &unfinishedError{cause})
 		return
 	}
-	out.end()
+	out.buffer.end()
 }
 
 // trackedWork is one request under Track.
