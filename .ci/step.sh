@@ -81,7 +81,7 @@ frameworks() {
 # Stored data, a mixed fleet and the golden files, with the newest release.
 compat() { cd internal/lab && test_some ./compat/... -short -timeout 15m; }
 
-# The import table, the layout of guard, these scripts, whether each mutant still fits the code, and
+# The import table, the layout of the packages, these scripts, whether each mutant still fits the code, and
 # whether the table of network trouble has every store.
 repo() { cd internal/lab && test_some './repo/... ./mutate ./stores/timing/network' -short -timeout 10m; }
 

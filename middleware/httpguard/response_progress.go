@@ -75,28 +75,33 @@ func (p *progress) adapterNotes() httpadapter.Notes {
 // facts describes a handler that has just returned, and its response in b.
 func (p *progress) facts(b *buffer) responseFacts {
 	notes := p.adapterNotes()
-	f := responseFacts{
+	extent := bodyOpen
+	if !notes.Bypassed { // The buffer has not seen the body of such a response.
+		extent = b.extent()
+	}
+	choseSuccessWhileAlive := notes.CauseAtStatus == nil && b.status < http.StatusBadRequest
+
+	// The context may end at any moment. In this order, a context that has ended always comes with its cause.
+	state := p.contextState()
+	cause := guard.Cause(p.ctx)
+	if cause == nil && notes.Expired {
+		cause = context.DeadlineExceeded
+	}
+
+	return responseFacts{
 		status:         b.status,
 		evidence:       p.evidence,
 		size:           b.size,
+		extent:         extent,
 		delivery:       b.delivery,
+		context:        state,
+		cause:          cause,
 		finishedInside: p.finishedInside.Load(),
 		bypassed:       notes.Bypassed,
 		delegated:      notes.Delegated,
 		failed:         notes.Failed,
-		onlyPlanned:    notes.Unsent && notes.CauseAtStatus == nil && b.status < http.StatusBadRequest,
+		onlyPlanned:    notes.Unsent && choseSuccessWhileAlive,
 	}
-	if !notes.Bypassed { // The buffer has not seen the body of such a response.
-		f.extent = b.extent()
-	}
-
-	// The context may end at any moment. In this order, a context that has ended always comes with its cause.
-	f.context = p.contextState()
-	f.cause = guard.Cause(p.ctx)
-	if f.cause == nil && notes.Expired {
-		f.cause = context.DeadlineExceeded
-	}
-	return f
 }
 
 func (p *progress) contextState() contextState {

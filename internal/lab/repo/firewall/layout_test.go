@@ -61,7 +61,7 @@ func ownerOf(file string) string {
 }
 
 func TestEachDeclarationOfGuardStandsInItsFile(t *testing.T) {
-	g := checkGuard(t)
+	g := checkPackage(t, "guard")
 	for _, name := range g.Scope().Names() {
 		object := g.Scope().Lookup(name)
 		home := g.fileOf(object)
@@ -85,7 +85,7 @@ func TestEachDeclarationOfGuardStandsInItsFile(t *testing.T) {
 }
 
 func TestTheEngineUsesNoOperation(t *testing.T) {
-	g := checkGuard(t)
+	g := checkPackage(t, "guard")
 	for id, object := range g.uses {
 		if home := g.fileOf(object); inEngine(g.fileOf(id)) && !inEngine(home) && !sharedFile.MatchString(home) {
 			t.Errorf("%v: the engine uses %s of %s", g.fset.Position(id.Pos()), id.Name, home)
@@ -94,7 +94,7 @@ func TestTheEngineUsesNoOperation(t *testing.T) {
 }
 
 func TestOtherFilesUseOnlyTheAPIOfTheEngine(t *testing.T) {
-	g := checkGuard(t)
+	g := checkPackage(t, "guard")
 	used := map[string]bool{}
 	for id, object := range g.uses {
 		home := g.fileOf(object)
@@ -113,9 +113,9 @@ func TestOtherFilesUseOnlyTheAPIOfTheEngine(t *testing.T) {
 }
 
 func TestAFieldOfTheEngineIsAssignedByItsOwner(t *testing.T) {
-	g := checkGuard(t)
+	g := checkPackage(t, "guard")
 	found := map[string][]string{}
-	for _, id := range g.assignedFields() {
+	for _, id := range g.assignedFields(targetsOf, ownerOf) {
 		field := g.uses[id]
 		writer, owner := ownerOf(g.fileOf(id)), ownerOf(g.fileOf(field))
 		if writer == owner {
@@ -132,7 +132,7 @@ func TestAFieldOfTheEngineIsAssignedByItsOwner(t *testing.T) {
 }
 
 func TestEachTestFileOfGuardIsNamedAfterASourceFile(t *testing.T) {
-	for _, dir := range []string{"guard", "guard/redisstore", "guard/redisstore/internal/lane"} {
+	for _, dir := range []string{"guard", "guard/redisstore", "guard/redisstore/internal/lane", httpguardDir} {
 		t.Run(dir, func(t *testing.T) {
 			prefixes := []string{"example_", "export_", "helper_"}
 			for _, path := range sourcesOf(t, dir) {
@@ -152,8 +152,8 @@ func TestEachTestFileOfGuardIsNamedAfterASourceFile(t *testing.T) {
 	}
 }
 
-// guardPackage is package guard without its tests.
-type guardPackage struct {
+// sourcePackage is a package without its tests.
+type sourcePackage struct {
 	*types.Package
 	fset  *token.FileSet
 	files []*ast.File
@@ -161,16 +161,16 @@ type guardPackage struct {
 	names map[types.Object]string     // A field or method has the name of its type in front.
 }
 
-func (g *guardPackage) fileOf(at interface{ Pos() token.Pos }) string {
+func (g *sourcePackage) fileOf(at interface{ Pos() token.Pos }) string {
 	return filepath.Base(g.fset.Position(at.Pos()).Filename)
 }
 
-// assignedFields returns each field of the main types' files that a statement assigns, counts, clears or deletes from.
-func (g *guardPackage) assignedFields() (fields []*ast.Ident) {
+// assignedFields returns each field that is among the targets of a statement, and is declared in a file that has an owner.
+func (g *sourcePackage) assignedFields(targets func(ast.Node) []ast.Expr, owner func(file string) string) (fields []*ast.Ident) {
 	for _, file := range g.files {
 		for node := range ast.Preorder(file) {
-			for _, target := range targetsOf(node) {
-				if field := g.ownedField(target); field != nil {
+			for _, target := range targets(node) {
+				if field := g.ownedField(target, owner); field != nil {
 					fields = append(fields, field)
 				}
 			}
@@ -180,21 +180,22 @@ func (g *guardPackage) assignedFields() (fields []*ast.Ident) {
 }
 
 // ownedField returns the last field in target that has an owner, or nil. So c.lease.TTL counts as c.lease.
-func (g *guardPackage) ownedField(target ast.Expr) *ast.Ident {
+func (g *sourcePackage) ownedField(target ast.Expr, owner func(file string) string) *ast.Ident {
 	switch e := ast.Unparen(target).(type) {
 	case *ast.IndexExpr:
-		return g.ownedField(e.X)
+		return g.ownedField(e.X, owner)
 	case *ast.StarExpr:
-		return g.ownedField(e.X)
+		return g.ownedField(e.X, owner)
 	case *ast.SelectorExpr:
-		if field := g.uses[e.Sel]; field != nil && ownerOf(g.fileOf(field)) != "" {
+		if field := g.uses[e.Sel]; field != nil && owner(g.fileOf(field)) != "" {
 			return e.Sel
 		}
-		return g.ownedField(e.X)
+		return g.ownedField(e.X, owner)
 	}
 	return nil
 }
 
+// targetsOf returns what a statement assigns, counts, clears or deletes from.
 func targetsOf(node ast.Node) []ast.Expr {
 	switch n := node.(type) {
 	case *ast.AssignStmt:
@@ -217,10 +218,10 @@ func sourcesOf(t *testing.T, dir string) []string {
 	return slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") })
 }
 
-// checkGuard type-checks package guard against the compiled packages that it imports.
-func checkGuard(t *testing.T) *guardPackage {
+// checkPackage type-checks the package in dir against the compiled packages that it imports.
+func checkPackage(t *testing.T, dir string) *sourcePackage {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-export", "-f={{.ImportPath}} {{.Export}}", "./guard")
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-export", "-f={{.ImportPath}} {{.Export}}", "./"+dir)
 	cmd.Dir = root
 	out, err := cmd.Output()
 	require.NoError(t, err)
@@ -229,15 +230,15 @@ func checkGuard(t *testing.T) *guardPackage {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
 		exports[path] = file
 	}
-	g := &guardPackage{fset: token.NewFileSet(), uses: map[*ast.Ident]types.Object{}}
-	for _, path := range sourcesOf(t, "guard") {
+	g := &sourcePackage{fset: token.NewFileSet(), uses: map[*ast.Ident]types.Object{}}
+	for _, path := range sourcesOf(t, dir) {
 		file, err := parser.ParseFile(g.fset, path, nil, 0)
 		require.NoError(t, err)
 		g.files = append(g.files, file)
 	}
 	open := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
 	config := types.Config{Importer: importer.ForCompiler(g.fset, "gc", open)}
-	g.Package, err = config.Check(module+"/guard", g.fset, g.files, &types.Info{Uses: g.uses})
+	g.Package, err = config.Check(module+"/"+dir, g.fset, g.files, &types.Info{Uses: g.uses})
 	require.NoError(t, err)
 	maps.DeleteFunc(g.uses, func(_ *ast.Ident, object types.Object) bool { return object.Pkg() != g.Package })
 	g.names = qualifiedNames(g.Scope())
