@@ -24,7 +24,7 @@ type bufferMode uint8
 const (
 	holdBack            bufferMode = iota // It keeps the response, or at least its tail, until end is called.
 	pass                                  // It passes each call on.
-	passUnlessCancelled                   // It passes each call on, unless noteCancelled is called before the status is set.
+	passUnlessCancelled                   // It does the same, but its writer calls startHolding if the Guard cancels before the status.
 )
 
 // delivery says how much of a response may have reached the client. It never goes back.
@@ -83,12 +83,8 @@ func newBuffer(original http.ResponseWriter, s starter, mode bufferMode, method 
 
 func (b *buffer) isHolding() bool { return b.mode == holdBack }
 
-// noteCancelled makes a buffer in the mode passUnlessCancelled hold back the response whose status is set next.
-func (b *buffer) noteCancelled() {
-	if b.mode == passUnlessCancelled {
-		b.mode = holdBack
-	}
-}
+// startHolding must be called before the status is set.
+func (b *buffer) startHolding() { b.mode = holdBack }
 
 func (b *buffer) noteSent()     { b.delivery = max(b.delivery, sent) }
 func (b *buffer) noteHijacked() { b.delivery = hijacked }

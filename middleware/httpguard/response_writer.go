@@ -91,8 +91,8 @@ func (w *writer) beginBody(by opener) {
 }
 
 func (w *writer) setStatus(status int, by opener) {
-	if cancelledByGuard(w.progress.ctx) {
-		w.buffer.noteCancelled()
+	if w.buffer.mode == passUnlessCancelled && cancelledByGuard(w.progress.ctx) {
+		w.buffer.startHolding()
 	}
 	w.buffer.setStatus(status, by)
 }
