@@ -23,6 +23,3 @@ func beginImplicitly(ctx context.Context, w http.ResponseWriter) {
 	}
 	noteStatusOmitted(ctx, w)
 }
-
-// beginImplicitly makes a progress the [starter] of a buffer, which has no context of its own.
-func (p *progress) beginImplicitly(w http.ResponseWriter) { beginImplicitly(p.ctx, w) }
