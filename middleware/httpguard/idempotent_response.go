@@ -80,8 +80,9 @@ func (r *response) mayBeginWithWrite() bool { return r.Status == http.StatusOK &
 func (r *response) replay(ctx context.Context, w http.ResponseWriter) {
 	applyChanges(w.Header(), r.Header)
 	w.Header().Set(replayedHeader, "true")
-	if r.mayBeginWithWrite() && !slices.ContainsFunc(r.Header, isExplicitStatus) {
-		beginImplicitly(ctx, w)
+	beganWithWrite := r.mayBeginWithWrite() && !slices.ContainsFunc(r.Header, isExplicitStatus)
+	if beganWithWrite && mustOmitStatus(w) {
+		noteStatusOmitted(ctx, w)
 	} else {
 		w.WriteHeader(r.Status)
 	}

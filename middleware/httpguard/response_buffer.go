@@ -31,12 +31,12 @@ const (
 type delivery uint8
 
 const (
-	unsent   delivery = iota // The response can still be replaced.
+	unsent   delivery = iota // The buffer has sent nothing.
 	sent                     // The client may have a part of it.
-	hijacked                 // The server no longer has the connection.
+	hijacked                 // The handler has taken the connection, or the middleware has reset it.
 )
 
-// extent says what is known about the end of a body.
+// extent says what the length of a body proves. That a status needs no body is left to the judge.
 type extent uint8
 
 const (
@@ -54,16 +54,14 @@ const (
 	byFlush
 )
 
-// starter begins a 200 on the original writer for a handler that has begun its own with Write.
-type starter interface {
-	beginImplicitly(original http.ResponseWriter)
-}
+// omissionListener is notified before a buffer begins a response with Write alone; see mustOmitStatus.
+type omissionListener interface{ announceOmittedStatus() }
 
 // buffer keeps a response from the client until its outcome is known, because a client that has all of it takes it for
 // a success. Of a response that exceeds maxBuffered or is flushed, it keeps only the end.
 type buffer struct {
 	original http.ResponseWriter
-	starter  starter
+	listener omissionListener
 
 	mode     bufferMode
 	delivery delivery
@@ -77,8 +75,8 @@ type buffer struct {
 	held   []byte      // It is the part of the body that is held back.
 }
 
-func newBuffer(original http.ResponseWriter, s starter, mode bufferMode, method string) buffer {
-	return buffer{original: original, starter: s, mode: mode, isHead: method == http.MethodHead}
+func newBuffer(original http.ResponseWriter, listener omissionListener, mode bufferMode, method string) buffer {
+	return buffer{original: original, listener: listener, mode: mode, isHead: method == http.MethodHead}
 }
 
 func (b *buffer) isHolding() bool { return b.mode == holdBack }
@@ -178,6 +176,8 @@ func (b *buffer) abandon() { b.original, b.mode = nowhere{}, pass }
 // extent compares the body with its Content-Length.
 func (b *buffer) extent() extent {
 	switch {
+	case b.delivery == hijacked: // The goroutine that serves the connection may still be using the header.
+		return bodyOpen
 	case b.isHead:
 		return bodyComplete
 	case b.status == 0 && contentLength(b.original.Header()) > 0:
@@ -231,8 +231,9 @@ func (b *buffer) sendStatus(following int) (later http.Header) {
 	b.noteSent()
 	later = maps.Clone(b.original.Header())
 	replaceHeader(b.original.Header(), b.header)
-	if b.openedBy == byWrite && following > 0 {
-		b.starter.beginImplicitly(b.original)
+	beginsWithWrite := b.openedBy == byWrite && following > 0
+	if beginsWithWrite && mustOmitStatus(b.original) {
+		b.listener.announceOmittedStatus()
 	} else {
 		b.original.WriteHeader(b.status)
 	}

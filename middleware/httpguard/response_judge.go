@@ -30,7 +30,7 @@ const (
 type evidence uint8
 
 const (
-	// A plain status counts as the handler's answer, unless the Guard cancels the handler.
+	// A plain status is neither provisional nor confirmed. Most calls of WriteHeader set one.
 	statusPlain evidence = iota
 
 	// A provisional status is an implicit 200 from before the context ended, so the work may have gone on.

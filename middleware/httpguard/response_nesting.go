@@ -49,3 +49,5 @@ func noteStatusOmitted(ctx context.Context, w http.ResponseWriter) {
 		outer.progress.noteStatusOmitted()
 	}
 }
+
+func (w *writer) announceOmittedStatus() { noteStatusOmitted(w.progress.ctx, w.buffer.original) }

@@ -13,7 +13,7 @@ import (
 )
 
 // This file gathers the facts about a handler from its context, from a framework's adapter and from the middlewares
-// inside. It does not decide what the facts mean.
+// inside. It writes no response, and does not decide what the facts mean.
 
 // progress follows one run of a handler.
 type progress struct {
@@ -23,7 +23,7 @@ type progress struct {
 
 	// The middlewares inside set these, perhaps from another goroutine.
 	finishedInside atomic.Bool // One has seen the handler finish; see noteFinished.
-	statusOmitted  atomic.Bool // One has left out its WriteHeader; see response_detection.go.
+	statusOmitted  atomic.Bool // One has left out its WriteHeader; see mustOmitStatus.
 }
 
 func (p *progress) follow(ctx context.Context)        { p.ctx = ctx }
@@ -33,6 +33,7 @@ func (p *progress) noteStatusOmitted()                { p.statusOmitted.Store(tr
 
 // noteExplicitStatus records that WriteHeader has set the status.
 func (p *progress) noteExplicitStatus() {
+	p.evidence = statusPlain
 	if fromGuard(p.causeAtStatus()) {
 		p.evidence = statusConfirmed
 	}
@@ -54,11 +55,10 @@ func (p *progress) noteImplicitStatus() {
 		p.evidence = statusConfirmed
 	case !standsForWriteHeader && !ended(p.ctx):
 		p.evidence = statusProvisional
+	default:
+		p.evidence = statusPlain
 	}
 }
-
-// beginImplicitly makes a progress the [starter] of a buffer, which has no context of its own.
-func (p *progress) beginImplicitly(w http.ResponseWriter) { beginImplicitly(p.ctx, w) }
 
 // noteReplaced tells the adapter that what follows is not the handler's response.
 func (p *progress) noteReplaced() {

@@ -34,7 +34,7 @@ func (w *writer) wrap(original http.ResponseWriter, r *http.Request, under middl
 		mode = passUnlessCancelled
 	}
 	w.under = under
-	w.buffer = newBuffer(original, &w.progress, mode, r.Method)
+	w.buffer = newBuffer(original, w, mode, r.Method)
 	w.progress.useNotes(httpadapter.NotesOf(original))
 }
 

@@ -16,11 +16,7 @@ import (
 
 // These tests check the rules for httpguard under "Where code goes" in guard/internal/README.md.
 
-const (
-	httpguardDir = "middleware/httpguard"
-	bufferFile   = "response_buffer.go"
-	judgeFile    = "response_judge.go"
-)
+const httpguardDir = "middleware/httpguard"
 
 // partFile matches the files of the writer and of its three parts.
 var partFile = regexp.MustCompile(`^response_(buffer|progress|judge|writer)[_.]`)
@@ -74,28 +70,32 @@ func TestAPartOfTheResponseWriterIsBuiltInItsOwnFile(t *testing.T) {
 
 func TestTheResponseBufferKnowsNoContext(t *testing.T) {
 	g := checkPackage(t, httpguardDir)
-	file := g.fileNamed(t, bufferFile)
-	assert.Subset(t, strings.Fields("io maps net/http slices strconv"), importsOf(file))
-	for node := range ast.Preorder(file) {
-		id, ok := node.(*ast.Ident)
-		if !ok {
-			continue
-		}
-		assert.NotEqual(t, "Request", id.Name, "%v: a request has a context", g.fset.Position(id.Pos()))
-		if object, isOwn := g.uses[id]; isOwn {
-			assert.Equal(t, bufferFile, g.fileOf(object), "%v: the buffer uses %s", g.fset.Position(id.Pos()), id.Name)
+	allowed := strings.Fields("io maps net/http slices strconv " + module + "/internal/httpadapter")
+	for _, file := range g.filesOfPart(t, "buffer") {
+		assert.Subset(t, allowed, importsOf(file))
+		for node := range ast.Preorder(file) {
+			id, ok := node.(*ast.Ident)
+			if !ok {
+				continue
+			}
+			assert.NotEqual(t, "Request", id.Name, "%v: a request has a context", g.fset.Position(id.Pos()))
+			if object, isOwn := g.uses[id]; isOwn {
+				assert.Equal(t, "buffer", partOf(g.fileOf(object)), "%v: the buffer uses %s", g.fset.Position(id.Pos()), id.Name)
+			}
 		}
 	}
 }
 
 func TestTheJudgeOfAResponseIsPure(t *testing.T) {
 	g := checkPackage(t, httpguardDir)
-	file := g.fileNamed(t, judgeFile)
+	files := g.filesOfPart(t, "judge")
+	require.Len(t, files, 1)
+	file := files[0]
 	assert.Subset(t, strings.Fields("errors net/http"), importsOf(file))
 	for node := range ast.Preorder(file) {
 		switch n := node.(type) {
 		case *ast.Ident:
-			if object, isOwn := g.uses[n]; isOwn && g.fileOf(object) != judgeFile {
+			if object, isOwn := g.uses[n]; isOwn && partOf(g.fileOf(object)) != "judge" {
 				assert.True(t, isConstantOrEnum(object), "%v: the judge uses %s", g.fset.Position(n.Pos()), n.Name)
 			}
 		case *ast.SelectorExpr:
@@ -137,9 +137,9 @@ func importsOf(file *ast.File) (paths []string) {
 	return paths
 }
 
-func (g *sourcePackage) fileNamed(t *testing.T, name string) *ast.File {
+func (g *sourcePackage) filesOfPart(t *testing.T, part string) []*ast.File {
 	t.Helper()
-	i := slices.IndexFunc(g.files, func(file *ast.File) bool { return g.fileOf(file) == name })
-	require.NotEqual(t, -1, i, "%s is missing", name)
-	return g.files[i]
+	files := slices.DeleteFunc(slices.Clone(g.files), func(file *ast.File) bool { return partOf(g.fileOf(file)) != part })
+	require.NotEmpty(t, files, "the %s has no file", part)
+	return files
 }

@@ -1,7 +1,6 @@
 package httpguard
 
 import (
-	"context"
 	"net/http"
 
 	"github.com/holdfast-go/holdfast/internal/httpadapter"
@@ -13,13 +12,8 @@ import (
 // needsDetection reports whether a response with this header has no type of its own.
 func needsDetection(h http.Header) bool { return h.Get("Content-Type") == "" }
 
-// beginImplicitly begins the 200 of a handler that did not call WriteHeader. If the type is still to be detected, it
-// leaves the status to the Write with which the caller must follow. ctx is the context of the middleware.
-func beginImplicitly(ctx context.Context, w http.ResponseWriter) {
+// mustOmitStatus reports whether the 200 of a handler that did not call WriteHeader has to be left to the first Write to w.
+func mustOmitStatus(w http.ResponseWriter) bool {
 	ofAdapter := httpadapter.NotesOf(w) != nil // An adapter begins its framework's response in WriteHeader.
-	if ofAdapter || !needsDetection(w.Header()) {
-		w.WriteHeader(http.StatusOK)
-		return
-	}
-	noteStatusOmitted(ctx, w)
+	return !ofAdapter && needsDetection(w.Header())
 }
