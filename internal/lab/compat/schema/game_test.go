@@ -58,6 +58,8 @@ var moves = []struct {
 
 func newGame(p *pair) *game { return &game{pair: p, random: seeded.New(), permits: []int{0}} }
 
+func ownerNumber(n int) string { return fmt.Sprintf("owner-_%015d", n) }
+
 func pick[T any](g *game, of ...T) T { return of[g.random.IntN(len(of))] }
 
 func (g *game) oneIn(n int) bool { return g.random.IntN(n) == 0 }
@@ -96,7 +98,7 @@ func (g *game) newClient() *client {
 	g.owners++
 	c := &client{
 		name:    lockName,
-		owner:   fmt.Sprintf("owner-_%015d", g.owners),
+		owner:   ownerNumber(g.owners),
 		label:   pick(g, "", fmt.Sprint("web", g.owners), fmt.Sprint("web", g.owners), `é|"{7}",'`),
 		trace:   pick(g, "", fmt.Sprint("trace", g.owners), fmt.Sprint("trace", g.owners), "{9}|orced"),
 		queues:  !g.oneIn(4),

@@ -26,13 +26,17 @@ func connect(t testing.TB, dsn, database string) *session {
 	}
 	s.conn, err = pgconn.ConnectConfig(t.Context(), config)
 	require.NoError(t, err)
-	t.Cleanup(func() { s.conn.Close(context.Background()) })
+	t.Cleanup(s.close)
 	return s
 }
 
+func (s *session) close() { s.conn.Close(context.Background()) }
+
 func createDatabase(t testing.TB, dsn, name string) *session {
 	t.Helper()
-	connect(t, dsn, "postgres").run("CREATE DATABASE " + name)
+	admin := connect(t, dsn, "postgres")
+	defer admin.close()
+	admin.run("CREATE DATABASE " + name)
 	return connect(t, dsn, name)
 }
 
