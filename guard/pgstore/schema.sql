@@ -1,182 +1,312 @@
--- One row is one name: its holder, its mark and its line. Whatever changes a name locks this
--- row first, so READ COMMITTED is enough. Times are µs since 1970 by the server's clock.
+-- The tables and functions of holdfast's PostgreSQL store. Running this again, or over the schema of an older release,
+-- keeps all data and rights. The functions run with the rights of their caller.
 --
--- Old and new processes run side by side: a function that gets other arguments or answers also gets
--- another name. An older release may run its schema after this one, which restores the functions that
--- it knows. Shared locks therefore rely only on what those did in that release, too.
+-- https://github.com/holdfast-go/holdfast/blob/main/guard/pgstore/schema.md follows a lock through them. The checks that
+-- safety rests on are marked "Exclusion:" and "Token order:".
 --
--- Names have no braces, so the table also has room for rows about one owner of a name. Their column
--- owner is empty, so older releases neither list them nor need further rights, and they are swept like
--- free names:
---   NAME{permit}OWNER  the lease of a shared holder
---   NAME{gone}OWNER    a released owner, whose late requests are refused
---   NAME{passed}OWNER  a waiter that missed its turn
+-- A function that an older release lacks stands before its callers, so locks keep working if the statements are committed
+-- one by one. The parts are:
+--   1. The table of locks
+--   2. The rights on new functions
+--   3. The format of entries
+--   4. The queue
+--   5. Rows and transactions
+--   6. The count of permits
+--   7. Acquiring and waiting
+--   8. Renewing, releasing and breaking a permit
+--   9. Saved values
+--  10. Exclusive locks
+--
+-- Durations are in µs, and times in µs since 1970 by the server's clock. Three arguments mean the same everywhere:
+--   key  the name of a lock
+--   me   the caller's owner id, which has 22 characters
+--   at   the current time
 DO $$ BEGIN
 	PERFORM pg_advisory_xact_lock(x'686f6c6466617374'::bigint); -- Concurrent migrations take turns. The key spells holdfast.
-	IF current_setting('server_encoding') <> 'UTF8' THEN -- drivers differ in how they convert, so one name would be two
+	IF current_setting('server_encoding') <> 'UTF8' THEN -- Drivers differ in how they convert, so one name could become two.
 		RAISE 'holdfast needs a database with the encoding UTF8, and this one has %', current_setting('server_encoding');
 	END IF;
 END $$;
 
+
+-- 1. The table of locks
+
+-- Each lock has one row. Whatever changes a lock takes a row lock on it, so READ COMMITTED is enough.
+--
+-- Names have no braces, so the table also has room for rows about one owner of a lock. Their column owner is empty, so
+-- older releases neither list them nor need further rights, and they are swept like the rows of free locks:
+--   NAME{permit}OWNER  the lease of a shared holder, with its token, expiry, label and trace
+--   NAME{gone}OWNER    the tombstone of an owner that has given up, whose late requests are refused
+--   NAME{passed}OWNER  a waiter that has missed its turn
 CREATE TABLE IF NOT EXISTS holdfast (
 	name    text COLLATE "C" PRIMARY KEY,
-	owner   text   NOT NULL DEFAULT '',   -- 22 characters; '' if the name is free, 'rest' while it stays taken after its release
-	token   bigint NOT NULL DEFAULT 0,    -- the highest that was granted
-	expires bigint NOT NULL,              -- when the lease or the rest ends; since when the name is free
-	label   text   NOT NULL DEFAULT '',   -- of the holder, as is trace
-	trace   text   NOT NULL DEFAULT '',
-	value   text   NOT NULL DEFAULT '',   -- what others are told during the rest
-	line    text[] NOT NULL DEFAULT '{}', -- who waits, first come first: 22 characters of owner, 16 of until when it counts as alive, ! if it listens for notifications, its trace|label
-	gone    text[] NOT NULL DEFAULT '{}'  -- owners whose requests are refused, in the same form, but the rest says 'forced' or nothing
+	owner   text   NOT NULL DEFAULT '',   -- the holder; '' after a release, 'rest' in a cool-down, 'shared:' and a count of permits
+	token   bigint NOT NULL DEFAULT 0,    -- the highest token that was granted
+	expires bigint NOT NULL,              -- when the lease or the cool-down ends, or since when the lock is free
+	label   text   NOT NULL DEFAULT '',   -- the holder's label
+	trace   text   NOT NULL DEFAULT '',   -- the holder's trace
+	value   text   NOT NULL DEFAULT '',   -- the cached result that requests get during the cool-down
+	line    text[] NOT NULL DEFAULT '{}', -- the queue: an entry for each waiter, in the order of their turns
+	gone    text[] NOT NULL DEFAULT '{}'  -- an entry for each owner that was broken, and one that points to the tombstones
 );
 
+-- Returns the current time, which advances within a transaction. The store also calls this without its schema in the
+-- search_path, so it must not call another function of this file.
 CREATE OR REPLACE FUNCTION holdfast_now() RETURNS bigint
 LANGUAGE sql AS $$ SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint $$;
 
--- Drops from a line, or from those gone, whose time is over. me stays. It is no SQL function, since
--- those are planned anew in each transaction; nor is the next one.
+
+-- 2. The rights on new functions
+
+-- Gives the functions in targets the owner and the grants of the function model. Where EXECUTE is revoked from PUBLIC, a
+-- role could otherwise no longer call a function whose new text needs one of them. The last statement of this file drops
+-- this procedure.
+CREATE OR REPLACE PROCEDURE holdfast_copy_rights(model name, targets name[])
+LANGUAGE plpgsql AS $$
+DECLARE
+	home         oid := (SELECT oid FROM pg_namespace WHERE nspname = current_schema());
+	model_owner  oid;
+	model_grants aclitem[];
+	target       regprocedure;
+	model_grant  record;
+BEGIN
+	SELECT proowner, proacl INTO model_owner, model_grants FROM pg_proc WHERE proname = model AND pronamespace = home;
+	FOR target IN
+		SELECT oid FROM pg_proc
+		WHERE proname = ANY (targets) AND pronamespace = home AND (proowner, proacl) IS DISTINCT FROM (model_owner, model_grants)
+	LOOP
+		-- Only the owner of a function can replace it in the next migration.
+		BEGIN
+			EXECUTE format('ALTER FUNCTION %s OWNER TO %s', target, model_owner::regrole);
+		EXCEPTION WHEN insufficient_privilege THEN
+			RAISE WARNING 'the function % cannot be given to %: %', target, model_owner::regrole, SQLERRM;
+		END;
+
+		EXECUTE format('REVOKE EXECUTE ON FUNCTION %s FROM PUBLIC', target);
+		FOR model_grant IN SELECT * FROM aclexplode(coalesce(model_grants, acldefault('f', model_owner))) LOOP
+			EXECUTE format('GRANT EXECUTE ON FUNCTION %s TO %s %s', target,
+				CASE WHEN model_grant.grantee = 0 THEN 'PUBLIC' ELSE model_grant.grantee::regrole::text END,
+				CASE WHEN model_grant.is_grantable THEN 'WITH GRANT OPTION' END);
+		END LOOP;
+	END LOOP;
+END $$;
+
+
+-- 3. The format of entries
+--
+-- An entry is an element of the column line or gone. Only the functions of this part know its format:
+--
+--   characters  in line                                        in gone
+--   1 to 22     the owner                                      the owner
+--   23 to 38    until when the entry counts                    until when the entry counts
+--   39          ! listens, - polls, + has missed a turn        "forced" if its lease was broken, or nothing
+--   from 40     {permits} of a shared waiter, then trace|label
+--
+-- The planner inlines the SQL functions of this file. A function with a query is written in PL/pgSQL, since an SQL function
+-- that cannot be inlined is planned again in each transaction.
+
+-- Returns the entry of a waiter. until is a time, and permits is 0 if the waiter wants an exclusive lock.
+CREATE OR REPLACE FUNCTION holdfast_waiter_entry(owner text, until bigint, permits bigint, trace text, label text, listens boolean, missed_turn boolean) RETURNS text
+LANGUAGE sql AS $$
+	SELECT owner || until
+		|| CASE WHEN missed_turn THEN '+' WHEN listens THEN '!' ELSE '-' END
+		|| CASE WHEN permits > 0 THEN '{' || permits || '}' ELSE '' END
+		|| translate(trace, '|{', '') || '|' || label
+$$;
+
+-- Returns an entry for the column gone, which counts for a minute.
+CREATE OR REPLACE FUNCTION holdfast_gone_entry(owner text, at bigint, forced boolean) RETURNS text
+LANGUAGE sql AS $$ SELECT owner || (at + 60 * 1000000) || CASE WHEN forced THEN 'forced' ELSE '' END $$;
+
+-- Each of the next six functions reads one field.
+CREATE OR REPLACE FUNCTION holdfast_entry_owner(entry text) RETURNS text
+LANGUAGE sql AS $$ SELECT left(entry, 22) $$;
+
+CREATE OR REPLACE FUNCTION holdfast_entry_until(entry text) RETURNS bigint
+LANGUAGE sql AS $$ SELECT substr(entry, 23, 16)::bigint $$;
+
+CREATE OR REPLACE FUNCTION holdfast_entry_missed_turn(entry text) RETURNS boolean
+LANGUAGE sql AS $$ SELECT substr(entry, 39, 1) = '+' $$;
+
+-- Reports whether a waiter may listen for notifications. The entry of one that has missed a turn does not say.
+CREATE OR REPLACE FUNCTION holdfast_entry_listens(entry text) RETURNS boolean
+LANGUAGE sql AS $$ SELECT substr(entry, 39, 1) <> '-' $$;
+
+CREATE OR REPLACE FUNCTION holdfast_entry_shared(entry text) RETURNS boolean
+LANGUAGE sql AS $$ SELECT substr(entry, 40, 1) = '{' $$;
+
+CREATE OR REPLACE FUNCTION holdfast_entry_forced(entry text) RETURNS boolean
+LANGUAGE sql AS $$ SELECT substr(entry, 39) = 'forced' $$;
+
+-- These only build and read text. Every operation reads the clock, so the roles that may do that are those that need them.
+CALL holdfast_copy_rights('holdfast_now', '{holdfast_waiter_entry, holdfast_gone_entry, holdfast_entry_owner, holdfast_entry_until,
+	holdfast_entry_missed_turn, holdfast_entry_listens, holdfast_entry_shared, holdfast_entry_forced}');
+
+-- Returns a waiter's number of permits, or 0 if it wants an exclusive lock.
+CREATE OR REPLACE FUNCTION holdfast_limit(entry text) RETURNS bigint
+LANGUAGE sql AS $$ SELECT coalesce(substring(substr(entry, 40, 21), '^[{]([0-9]+)[}]')::bigint, 0) $$;
+
+-- Returns the entries of list that still count, and that of me in any case. Like holdfast_now, it must not call another
+-- function of this file.
 CREATE OR REPLACE FUNCTION holdfast_alive(list text[], me text, at bigint) RETURNS text[]
 LANGUAGE plpgsql AS $$
 BEGIN
 	RETURN ARRAY(SELECT e FROM unnest(list) WITH ORDINALITY u(e, i) WHERE substr(e, 23, 16)::bigint > at OR left(e, 22) = me ORDER BY i);
 END $$;
 
--- Counts who stands in front of me; all, if I am not in the line.
+
+-- 4. The queue
+
+-- Returns how many entries are ahead of that of me. That is all of them if me has none.
 CREATE OR REPLACE FUNCTION holdfast_front(line text[], me text) RETURNS int
 LANGUAGE plpgsql AS $$
 BEGIN
-	RETURN coalesce((SELECT i - 1 FROM unnest(line) WITH ORDINALITY u(e, i) WHERE left(e, 22) = me), cardinality(line));
+	RETURN coalesce((SELECT i - 1 FROM unnest(line) WITH ORDINALITY u(e, i) WHERE holdfast_entry_owner(e) = me), cardinality(line));
 END $$;
 
--- Says whether this transaction has to survive a crash, whatever the server's default is. A
--- place in the line need not, nor a release: without it the lease runs out. Of several calls that
--- share a transaction, one that needs it decides.
+-- Returns the entries of list that still count, except that of me.
+CREATE OR REPLACE FUNCTION holdfast_without(list text[], me text, at bigint) RETURNS text[]
+LANGUAGE plpgsql AS $$
+BEGIN
+	RETURN ARRAY(SELECT e FROM unnest(holdfast_alive(list, '', at)) WITH ORDINALITY u(e, i) WHERE holdfast_entry_owner(e) <> me ORDER BY i);
+END $$;
+
+-- Returns for how many µs a free lock is reserved for the first n waiters of the queue. Those that have missed a turn are
+-- at its head, and get longer.
+CREATE OR REPLACE FUNCTION holdfast_turns(line text[], n int) RETURNS bigint
+LANGUAGE plpgsql AS $$
+DECLARE
+	TURN_US      CONSTANT int := 300 * 1000;
+	LONG_TURN_US CONSTANT int := 2 * 1000000;
+
+	slow_waiters int := 0;
+BEGIN
+	WHILE slow_waiters < n AND holdfast_entry_missed_turn(line[slow_waiters + 1]) LOOP
+		slow_waiters := slow_waiters + 1;
+	END LOOP;
+	RETURN slow_waiters * LONG_TURN_US::bigint + (n - slow_waiters) * TURN_US;
+END $$;
+
+-- Reports whether a permit is left for a request after each waiter ahead of it has got one.
+--
+-- line    the queue
+-- front   how many waiters are ahead of the request
+-- inside  how many permits are taken
+-- most    the request's number of permits
+CREATE OR REPLACE FUNCTION holdfast_fits(line text[], front int, inside bigint, most bigint) RETURNS boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+	ahead       ALIAS FOR front;
+	holders     ALIAS FOR inside;
+	max_holders ALIAS FOR most;
+BEGIN
+	-- Exclusion: a shared lock has no more holders than the request allows.
+	IF holders + ahead >= max_holders THEN
+		RETURN false;
+	END IF;
+	IF ahead = 0 THEN
+		RETURN true;
+	END IF;
+	-- A waiter that allows fewer holders, or wants an exclusive lock, would starve if others could pass it.
+	RETURN NOT EXISTS (SELECT FROM unnest(line[:ahead]) e WHERE holdfast_limit(e) < max_holders);
+END $$;
+
+-- Notifies the waiter of entry if it listens, and if there is room for it while inside permits are taken. The server
+-- takes notifications one at a time, so none is sent in vain.
+CREATE OR REPLACE FUNCTION holdfast_notify(entry text, inside bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+	holders ALIAS FOR inside;
+BEGIN
+	IF holdfast_entry_listens(entry) AND (holders = 0 OR holders < holdfast_limit(entry)) THEN
+		PERFORM pg_notify('holdfast', holdfast_entry_owner(entry));
+	END IF;
+END $$;
+
+
+-- 5. Rows and transactions
+
+-- Decides whether this transaction has to survive a crash, whatever the server's default is. A position in the queue need
+-- not, nor a release, without which the lease expires. If several calls share a transaction, one that needs it decides.
 CREATE OR REPLACE FUNCTION holdfast_survives(needed boolean) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
 	IF needed THEN
 		PERFORM set_config('holdfast.survives', 'yes', true);
+		-- Exclusion: a lease that a crash or a failover forgets would be granted again while its holder works.
 		IF current_setting('synchronous_commit') IN ('off', 'local') THEN
 			PERFORM set_config('synchronous_commit', 'on', true);
 		END IF;
-	ELSIF current_setting('holdfast.survives', true) IS DISTINCT FROM 'yes' THEN
+		RETURN;
+	END IF;
+	IF current_setting('holdfast.survives', true) IS DISTINCT FROM 'yes' THEN
 		PERFORM set_config('synchronous_commit', 'off', true);
 	END IF;
 END $$;
 
--- Deletes what has been free for an hour from one page of the table, any one. It is called for
--- each new row, so dead rows stay a small part of the table and no job has to run. The mark may
--- go with them: by then the clock is above it.
+-- Deletes the rows on one random page that have been free for an hour. It is called for each new row, so dead rows stay a
+-- small part of the table, and no cleanup job has to run.
 CREATE OR REPLACE FUNCTION holdfast_sweep(at bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
+	FREE_ROW_KEPT_US CONSTANT bigint := 3600 * 1000000::bigint;
+
 	page bigint := floor(random() * pg_relation_size('holdfast') / current_setting('block_size')::int);
 BEGIN
 	DELETE FROM holdfast WHERE ctid = ANY (ARRAY(
 		SELECT ctid FROM holdfast
-		WHERE ctid >= format('(%s,0)', page)::tid AND ctid < format('(%s,0)', page + 1)::tid AND greatest(token, expires) < at - 3600000000
+		WHERE ctid >= format('(%s,0)', page)::tid AND ctid < format('(%s,0)', page + 1)::tid
+			-- Token order: the highest token is forgotten only once the clock alone gives higher ones.
+			AND greatest(token, expires) < at - FREE_ROW_KEPT_US
 		FOR UPDATE SKIP LOCKED));
 END $$;
 
--- Locks the row of a name, which it makes if need be.
+-- Locks the row of a lock and returns it. It creates the row if there is none.
 CREATE OR REPLACE FUNCTION holdfast_lock(key text) RETURNS holdfast
 LANGUAGE plpgsql AS $$
 DECLARE
 	r holdfast;
 BEGIN
 	LOOP
+		-- Exclusion: this waits for any other transaction that changes the lock, and returns what that has committed.
 		SELECT * INTO r FROM holdfast t WHERE t.name = key FOR NO KEY UPDATE;
-		IF FOUND THEN RETURN r; END IF;
+		IF FOUND THEN
+			RETURN r;
+		END IF;
 		PERFORM holdfast_sweep(holdfast_now());
 		INSERT INTO holdfast (name, expires) VALUES (key, holdfast_now()) ON CONFLICT DO NOTHING;
 	END LOOP;
 END $$;
 
--- Returns a queue, or the column gone, without me and without expired entries.
-CREATE OR REPLACE FUNCTION holdfast_without(list text[], me text, at bigint) RETURNS text[]
-LANGUAGE plpgsql AS $$
-BEGIN
-	RETURN ARRAY(SELECT e FROM unnest(holdfast_alive(list, '', at)) WITH ORDINALITY u(e, i) WHERE left(e, 22) <> me ORDER BY i);
-END $$;
-
--- Adds a row that may be swept after a minute. Its own sweep may delete a free name that the caller has locked.
+-- Adds a row with the name key, which may be swept after a minute. Its own sweep may delete the row of a free lock that
+-- the caller has locked.
 CREATE OR REPLACE FUNCTION holdfast_note(key text, at bigint) RETURNS void
 LANGUAGE plpgsql AS $$
+DECLARE
+	FREE_ROW_KEPT_US CONSTANT bigint := 3600 * 1000000::bigint;
+	NOTE_KEPT_US     CONSTANT int := 60 * 1000000;
 BEGIN
 	PERFORM holdfast_sweep(at);
-	INSERT INTO holdfast (name, expires) VALUES (key, at - 3540000000) ON CONFLICT DO NOTHING;
+	INSERT INTO holdfast (name, expires) VALUES (key, at + NOTE_KEPT_US - FREE_ROW_KEPT_US) ON CONFLICT DO NOTHING;
 END $$;
 
--- Removes me from the queue and refuses its later requests. One entry of asterisks in the column gone
--- stands for all such owners, so the name's row does not grow with their number.
+-- Removes me from the queue, and leaves its tombstone. One entry in the column gone stands for all tombstones, so the
+-- lock's row does not grow with their number.
 CREATE OR REPLACE FUNCTION holdfast_retire(key text, me text, at bigint) RETURNS void
 LANGUAGE plpgsql AS $$
+DECLARE
+	ANY_OWNER CONSTANT text := repeat('*', 22);
 BEGIN
 	PERFORM holdfast_note(key || '{gone}' || me, at);
-	PERFORM holdfast_lock(key);
-	UPDATE holdfast t SET line = holdfast_without(t.line, me, at),
-		gone = holdfast_without(t.gone, repeat('*', 22), at) || (repeat('*', 22) || (at + 60000000)) WHERE t.name = key;
+	PERFORM holdfast_lock(key); -- The note may have swept the row.
+	UPDATE holdfast t SET
+		line = holdfast_without(t.line, me, at),
+		gone = holdfast_without(t.gone, ANY_OWNER, at) || holdfast_gone_entry(ANY_OWNER, at, forced => false)
+	WHERE t.name = key;
 END $$;
 
--- Returns for how long a free name is reserved for the first n waiters, in µs. Each has 300 ms. Those that
--- have missed a turn have 2 s; they are at the head of the queue and have the flag + instead of ! or -.
-CREATE OR REPLACE FUNCTION holdfast_turns(line text[], n int) RETURNS bigint
-LANGUAGE plpgsql AS $$
-DECLARE
-	slow int := 0;
-BEGIN
-	WHILE slow < n AND substr(line[slow + 1], 39, 1) = '+' LOOP
-		slow := slow + 1;
-	END LOOP;
-	RETURN slow * 2000000::bigint + (n - slow) * 300000;
-END $$;
-
--- To older releases a shared name looks like an exclusive lease: its row has the expiry, label and trace of
--- the permit that ends last, and an owner of the usual 22 characters. That owner contains the number of
--- permits, which may include expired ones. Permits count only while the row has such an owner.
-CREATE OR REPLACE FUNCTION holdfast_shared_owner(permits bigint) RETURNS text
-LANGUAGE sql AS $$ SELECT CASE WHEN permits > 0 THEN 'shared:' || lpad(permits::text, 15, '0') ELSE '' END $$;
-
-CREATE OR REPLACE FUNCTION holdfast_permits(owner text) RETURNS bigint
-LANGUAGE sql AS $$ SELECT CASE WHEN left(owner, 7) = 'shared:' THEN substr(owner, 8)::bigint ELSE 0 END $$;
-
--- Returns the limit of a waiter, which its entry has in braces before the trace, or 0 for an exclusive one.
-CREATE OR REPLACE FUNCTION holdfast_limit(entry text) RETURNS bigint
-LANGUAGE sql AS $$ SELECT coalesce(substring(substr(entry, 40, 21), '^[{]([0-9]+)[}]')::bigint, 0) $$;
-
--- Reports whether a permit is left after each waiter in front has got one.
-CREATE OR REPLACE FUNCTION holdfast_fits(line text[], front int, inside bigint, most bigint) RETURNS boolean
-LANGUAGE plpgsql AS $$
-BEGIN
-	IF front = 0 OR inside + front >= most THEN
-		RETURN inside + front < most;
-	END IF;
-	RETURN NOT EXISTS (SELECT FROM unnest(line[:front]) e WHERE holdfast_limit(e) < most);
-END $$;
-
--- Notifies the first waiter if it listens and there is room for it.
-CREATE OR REPLACE FUNCTION holdfast_notify(entry text, inside bigint) RETURNS void
-LANGUAGE plpgsql AS $$
-BEGIN
-	IF substr(entry, 39, 1) <> '-' AND (inside = 0 OR inside < holdfast_limit(entry)) THEN
-		PERFORM pg_notify('holdfast', left(entry, 22));
-	END IF;
-END $$;
-
--- Deletes the permits that have expired by at. Returns the number of the others, their first and last expiry,
--- and the holder of the last. Only a plain index scan marks the entries of deleted permits as dead.
-CREATE OR REPLACE FUNCTION holdfast_tally(key text, at bigint, OUT permits bigint, OUT soonest bigint, OUT latest bigint, OUT who text, OUT span text)
-LANGUAGE plpgsql SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan AS $$
-BEGIN
-	DELETE FROM holdfast p WHERE p.name > key || '{permit}' AND p.name < key || '{permit~' AND p.expires <= at;
-	SELECT count(*) OVER (), min(p.expires) OVER (), p.expires, p.label, p.trace INTO permits, soonest, latest, who, span
-		FROM holdfast p WHERE p.name > key || '{permit}' AND p.name < key || '{permit~' ORDER BY p.expires DESC LIMIT 1;
-	IF NOT FOUND THEN
-		permits := 0; soonest := at; latest := at; who := ''; span := '';
-	END IF;
-END $$;
-
--- Describes the transaction that blocks a name. Package sqlfence marks it with an advisory lock.
+-- Describes the fenced transaction that blocks a lock, for a person. holder is the label of the last lease. Package
+-- sqlfence marks such a transaction with an advisory lock, since pg_locks shows no row locks.
 CREATE OR REPLACE FUNCTION holdfast_blocker(key text, holder text) RETURNS text
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -186,304 +316,427 @@ BEGIN
 			AND (classid::bigint << 32 | objid::bigint) = hashtextextended(key, 'holdfast'::regclass::oid::bigint)));
 END $$;
 
--- Acquires, once. said: granted; held; rests; gone, the owner was released; ahead, the token
--- asked for is too far ahead of the clock. The answer tells of the holder, when to ask again
--- (wait, µs) and whether there is a line (waits): one that others stand in, or in which I do.
-CREATE OR REPLACE FUNCTION holdfast_acquire(key text, me text, ttl bigint, lowest bigint, my_label text, my_trace text, queue boolean, listens boolean,
-	OUT said text, OUT at bigint, OUT mark bigint, OUT tok bigint, OUT wait bigint, OUT waits boolean, OUT who text, OUT span text, OUT kept text)
-LANGUAGE plpgsql AS $$
+
+-- 6. The count of permits
+
+-- Returns the column owner for a lock with that many permits, which may include expired ones. Permits count only while
+-- the lock's row has such an owner.
+--
+-- Exclusion: to a release without permits, a shared lock looks like an exclusive lease. Its row has an owner of the usual
+-- 22 characters, and the expiry, label and trace of the permit that ends last.
+CREATE OR REPLACE FUNCTION holdfast_shared_owner(permits bigint) RETURNS text
+LANGUAGE sql AS $$ SELECT CASE WHEN permits > 0 THEN 'shared:' || lpad(permits::text, 15, '0') ELSE '' END $$;
+
+-- Returns the number of permits in the column owner, or 0 if the lock is not shared.
+CREATE OR REPLACE FUNCTION holdfast_permits(owner text) RETURNS bigint
+LANGUAGE sql AS $$ SELECT CASE WHEN left(owner, 7) = 'shared:' THEN substr(owner, 8)::bigint ELSE 0 END $$;
+
+-- Deletes the permits that have expired by at, and describes the others. The caller has locked the lock's row.
+--
+-- permits          their number
+-- soonest, latest  their first and last expiry, or at if there are none
+-- who, span        the label and trace of the one that ends last
+--
+-- Only a plain index scan marks the index entries of deleted permits as dead, so bitmap scans are off.
+CREATE OR REPLACE FUNCTION holdfast_tally(key text, at bigint, OUT permits bigint, OUT soonest bigint, OUT latest bigint, OUT who text, OUT span text)
+LANGUAGE plpgsql SET enable_bitmapscan = off SET plan_cache_mode = force_generic_plan AS $$
+DECLARE
+	last_label ALIAS FOR who;
+	last_trace ALIAS FOR span;
 BEGIN
-	-- Most names are free, and nobody waits for them. What follows this would do the same in twice the time.
-	UPDATE holdfast t SET owner = me, token = greatest(f.now, f.token + 64, lowest), expires = f.now + ttl, label = my_label, trace = my_trace, value = ''
-		FROM (SELECT token, holdfast_now() now FROM holdfast WHERE name = key AND owner = '' AND line = '{}' AND gone = '{}' FOR UPDATE SKIP LOCKED) f
-		WHERE t.name = key AND lowest <= f.now + 3600000000
-		RETURNING 'granted', f.now, f.token, t.token, 0, false, '', '', '' INTO said, at, mark, tok, wait, waits, who, span, kept;
-	IF FOUND THEN
-		PERFORM holdfast_survives(true);
-		RETURN;
+	-- Exclusion: a permit that no longer counts is deleted, so it cannot be renewed.
+	DELETE FROM holdfast p WHERE p.name > key || '{permit}' AND p.name < key || '{permit~' AND p.expires <= at;
+
+	SELECT count(*) OVER (), min(p.expires) OVER (), p.expires, p.label, p.trace INTO permits, soonest, latest, last_label, last_trace
+	FROM holdfast p WHERE p.name > key || '{permit}' AND p.name < key || '{permit~' ORDER BY p.expires DESC LIMIT 1;
+	IF NOT FOUND THEN
+		permits := 0;
+		soonest := at;
+		latest := at;
+		last_label := '';
+		last_trace := '';
 	END IF;
-	SELECT * INTO said, at, mark, tok, wait, waits, who, span, kept FROM holdfast_request(key, me, ttl, lowest, my_label, my_trace, queue, listens, 0);
 END $$;
 
--- Is holdfast_acquire for both kinds of lock. most is the number of permits, or 0 for an exclusive lock.
+
+-- 7. Acquiring and waiting
+
+-- Grants an exclusive lease or a permit if it is the owner's turn. Otherwise it gives the owner a position in the queue.
+-- A waiter repeats this request until it has the lock.
+--
+-- ttl                 the length of the lease, in µs
+-- lowest              the floor: the lowest token that the caller accepts
+-- my_label, my_trace  what others see of the caller
+-- queue               whether the caller wants a position in the queue
+-- listens             whether it listens for notifications
+-- most                how many holders may share the lock, or 0 for an exclusive lease
+--
+-- The column said has the reply. Each comes with at, the server's time, and mark, the highest token before this request.
+--
+-- granted  tok is the token. waits says whether the queue of an exclusive lease has entries.
+-- held     The lock has no room, or it is another's turn. wait is the µs until that may change, and waits says whether
+--          the owner has a position. who and span are the holder's label and trace, and tok is an exclusive holder's token.
+-- rests    The lock is in a cool-down. The columns are as for held, and kept is the cached result, if there is one.
+-- gone     The owner has given up, or its lease was broken.
+-- ahead    The floor is too far ahead of the clock.
 CREATE OR REPLACE FUNCTION holdfast_request(key text, me text, ttl bigint, lowest bigint, my_label text, my_trace text, queue boolean, listens boolean, most bigint,
 	OUT said text, OUT at bigint, OUT mark bigint, OUT tok bigint, OUT wait bigint, OUT waits boolean, OUT who text, OUT span text, OUT kept text)
 LANGUAGE plpgsql AS $$
 DECLARE
-	r      holdfast;
-	free   boolean;
-	fits   boolean;
-	inside bigint;
-	front  int := 0;
-	passed text[];
+	min_token     ALIAS FOR lowest;
+	max_holders   ALIAS FOR most;
+	reply         ALIAS FOR said;
+	highest_token ALIAS FOR mark;
+	lease_token   ALIAS FOR tok;
+	retry_in      ALIAS FOR wait;
+	has_waiters   ALIAS FOR waits; -- It has this meaning in a grant,
+	is_queued     ALIAS FOR waits; -- and this one in a refusal.
+	holder_label  ALIAS FOR who;
+	holder_trace  ALIAS FOR span;
+	cached_result ALIAS FOR kept;
+
+	TOKENS_PER_GRANT   CONSTANT int := 64; -- A process uses the further ones when it hands a lease from one call to the next.
+	MAX_TOKEN_LEAD_US  CONSTANT bigint := 3600 * 1000000::bigint;
+	MAX_QUEUE_LENGTH   CONSTANT int := 64; -- Further callers poll.
+	WAITER_ALIVE_US    CONSTANT int := 2 * 1000000;
+	MAX_SHARED_WAIT_US CONSTANT int := 500 * 1000;
+	FENCED_RETRY_US    CONSTANT int := 100 * 1000;
+
+	r               holdfast;
+	wants_permit    boolean := max_holders > 0;
+	only_reads      boolean;
+	is_free         boolean;
+	holders         bigint;   -- how many permits are taken
+	permit_token    bigint;
+	ahead           int := 0; -- how many waiters are ahead of the owner
+	has_free_permit boolean;
+	is_admitted     boolean;
+	silent_for      bigint;   -- for how many µs a waiter need not ask again
+	passed          text[];   -- the entries of the waiters that have missed their turns
 BEGIN
+	-- Step 1: Lock the row, unless another holds the lock and this request can neither queue nor share it.
 	SELECT * INTO r FROM holdfast t WHERE t.name = key;
 	at := holdfast_now();
-	IF (r.owner NOT IN ('', me) AND r.expires > at AND (r.value <> '' OR NOT queue)
-		AND (most = 0 OR holdfast_permits(r.owner) = 0)) IS NOT TRUE THEN -- else nothing will be written
+	only_reads := r.owner NOT IN ('', me) AND r.expires > at
+		AND NOT (queue AND r.value = '')
+		AND NOT (wants_permit AND holdfast_permits(r.owner) > 0);
+	-- Exclusion: every write below relies on a row and a time that were read under the row lock.
+	IF only_reads IS NOT TRUE THEN
 		r := holdfast_lock(key);
 		at := holdfast_now();
 	END IF;
-	mark := r.token; tok := 0; wait := 0; waits := false; who := ''; span := ''; kept := '';
-	IF lowest > at + 3600000000 THEN
-		said := 'ahead';
+
+	highest_token := r.token;
+	lease_token := 0;
+	retry_in := 0;
+	is_queued := false;
+	holder_label := '';
+	holder_trace := '';
+	cached_result := '';
+
+	-- Step 2: Reject requests that must not be granted.
+	-- Token order: a token's lead is limited, since after a data loss tokens rise only once the clock has passed it.
+	IF min_token > at + MAX_TOKEN_LEAD_US THEN
+		reply := 'ahead';
 		RETURN;
 	END IF;
+	-- A late request of an owner that has given up, or was broken, would take a lock that nobody releases.
 	IF r.gone <> '{}' THEN
 		r.gone := holdfast_alive(r.gone, me, at);
 		IF holdfast_front(r.gone, me) < cardinality(r.gone) OR EXISTS (SELECT FROM holdfast t WHERE t.name = key || '{gone}' || me) THEN
-			said := 'gone';
+			reply := 'gone';
 			RETURN;
 		END IF;
 	END IF;
-	free := r.owner = '' OR r.expires <= at;
-	inside := CASE WHEN free THEN 0 ELSE holdfast_permits(r.owner) END;
 
-	-- A repeated request gets the lease that it has already.
-	IF r.owner = me AND NOT free THEN
-		said := 'granted'; tok := r.token; r.expires := greatest(r.expires, at + ttl);
-	ELSIF most > 0 AND inside > 0 THEN
-		UPDATE holdfast p SET expires = greatest(p.expires, at + ttl) WHERE p.name = key || '{permit}' || me AND p.expires > at
-			RETURNING 'granted', p.token INTO said, tok;
-	END IF;
-
-	IF said IS NULL THEN
-		IF r.line <> '{}' THEN
-			r.line := holdfast_alive(r.line, me, at);
-			front := holdfast_front(r.line, me);
-		END IF;
-		IF queue AND front = cardinality(r.line) THEN
-			IF EXISTS (SELECT FROM holdfast t WHERE t.name = key || '{passed}' || me) THEN -- It was slow, not dead.
-				r.line := (me || at || '+') || r.line; front := 0;
-			END IF;
-		END IF;
-		wait := r.expires - at;
-		IF free THEN
-			wait := least(wait, 0) + holdfast_turns(r.line, front); -- it is more than 0 only if the clock was set back
-		ELSIF most > 0 AND inside > 0 AND inside + front >= most THEN
-			SELECT permits, soonest - at INTO inside, wait FROM holdfast_tally(key, at);
-			r.owner := holdfast_shared_owner(inside);
-		END IF;
-		fits := most > 0 AND (free OR inside > 0) AND holdfast_fits(r.line, front, inside, most);
-		IF fits OR wait <= 0 THEN
-			PERFORM FROM holdfast t WHERE t.name = key FOR UPDATE SKIP LOCKED;
-			IF FOUND THEN
-				said := 'granted'; tok := greatest(at, r.token + 64, lowest);
-			ELSE -- a transaction that relied on the last lease is open: see package sqlfence
-				wait := 100000; who := holdfast_blocker(key, r.label); span := r.trace;
-			END IF;
-		END IF;
-		IF said = 'granted' THEN
-			IF fits THEN
-				r.line := r.line[:front] || r.line[front + 2:];
-			ELSE
-				passed := r.line[:front]; r.line := r.line[front + 2:];
-			END IF;
-			r.owner := me; r.token := tok; r.value := '';
-			IF most > 0 THEN
-				IF free THEN -- Permits from before the name was broken must not count again.
-					PERFORM holdfast_tally(key, 9223372036854775807);
-				END IF;
-				INSERT INTO holdfast (name, token, expires, label, trace) VALUES (key || '{permit}' || me, tok, at + ttl, my_label, my_trace)
-					ON CONFLICT (name) DO UPDATE SET token = excluded.token, expires = excluded.expires;
-				r.owner := holdfast_shared_owner(inside + 1);
-				r.token := tok + 1; -- The token of a permit neither breaks the whole name nor passes a fence.
-				IF r.line <> '{}' THEN
-					PERFORM holdfast_notify(r.line[1], inside + 1);
-				END IF;
-			END IF;
-		END IF;
-	END IF;
-
-	IF said = 'granted' THEN
-		IF free OR at + ttl > r.expires THEN
-			r.expires := at + ttl; r.label := my_label; r.trace := my_trace;
-		END IF;
-		waits := most = 0 AND r.line <> '{}';
-	ELSE
-		said := 'held'; tok := 0;
-		IF NOT free THEN
-			who := r.label; span := r.trace; kept := r.value;
-			IF r.owner = 'rest' THEN said := 'rests'; ELSIF inside = 0 THEN tok := r.token; END IF;
-		END IF;
-		waits := queue AND kept = '' AND front < 64; -- the others poll
-		IF waits THEN
-			-- A shared name may never be free, so a dead waiter would never miss its turn. Its entry expires early instead.
-			r.line[front + 1] := me || (at + 2000000 + CASE WHEN said = 'held' AND (most > 0 OR inside > 0) THEN least(wait, 500000) ELSE wait END)
-				|| CASE WHEN substr(r.line[front + 1], 39, 1) = '+' THEN '+' WHEN listens THEN '!' ELSE '-' END
-				|| CASE WHEN most > 0 THEN '{' || most || '}' ELSE '' END || translate(my_trace, '|{', '') || '|' || my_label;
-		END IF;
-	END IF;
-	IF said = 'granted' OR waits THEN
-		UPDATE holdfast t SET owner = r.owner, token = r.token, expires = r.expires, label = r.label, trace = r.trace, value = r.value,
-			line = r.line, gone = r.gone WHERE t.name = key;
-	END IF;
-	IF passed <> '{}' THEN
-		PERFORM holdfast_note(key || '{passed}' || left(e, 22), at) FROM unnest(passed) e;
-	END IF;
-	PERFORM holdfast_survives(said = 'granted');
-END $$;
-
--- Extends a lease; never creates one. said: renewed; gone; taken, another has the name; forced, it was
--- broken; ahead.
-CREATE OR REPLACE FUNCTION holdfast_renew(key text, me text, ttl bigint, lowest bigint, OUT said text, OUT tok bigint, OUT waits boolean)
-LANGUAGE plpgsql AS $$
-DECLARE
-	at bigint := holdfast_now();
-BEGIN
-	said := 'ahead'; tok := 0; waits := false;
-	IF lowest > at + 3600000000 AND NOT EXISTS (SELECT FROM holdfast t WHERE t.name = key AND t.token >= lowest) THEN -- else the clock was set back
+	-- Step 3: Return the lease that an earlier copy of this request was granted. The row is written in any case, so that the
+	-- commit waits for a standby that may lack the first copy.
+	is_free := r.owner = '' OR r.expires <= at;
+	holders := CASE WHEN is_free THEN 0 ELSE holdfast_permits(r.owner) END;
+	-- Exclusion: only the same owner gets a lease again. It is neither revived nor shortened.
+	IF r.owner = me AND NOT is_free THEN
+		UPDATE holdfast t SET expires = greatest(r.expires, at + ttl), gone = r.gone WHERE t.name = key;
+		PERFORM holdfast_survives(true);
+		reply := 'granted';
+		lease_token := r.token;
+		has_waiters := NOT wants_permit AND r.line <> '{}';
 		RETURN;
 	END IF;
-	UPDATE holdfast t SET expires = greatest(t.expires, at + ttl), token = greatest(t.token, lowest)
-		WHERE t.name = key AND t.owner = me AND t.expires > at
-		RETURNING 'renewed', t.token, t.line <> '{}' AND holdfast_alive(t.line, '', at) <> '{}' INTO said, tok, waits;
-	IF NOT FOUND THEN
-		said := coalesce((SELECT CASE
-				WHEN EXISTS (SELECT FROM unnest(t.gone) e WHERE left(e, 22) = me AND substr(e, 39) = 'forced') THEN 'forced'
-				WHEN t.owner NOT IN ('', me) AND t.expires > at THEN 'taken'
-			END FROM holdfast t WHERE t.name = key), 'gone');
-		tok := 0; waits := false;
+	-- Exclusion: the same holds for a permit, and the lock's row lasts at least as long.
+	IF wants_permit AND holders > 0 THEN
+		UPDATE holdfast p SET expires = greatest(p.expires, at + ttl) WHERE p.name = key || '{permit}' || me AND p.expires > at
+		RETURNING p.token INTO permit_token;
 	END IF;
-	PERFORM holdfast_survives(said = 'renewed');
+	IF permit_token IS NOT NULL THEN
+		IF at + ttl > r.expires THEN
+			r.expires := at + ttl;
+			r.label := my_label;
+			r.trace := my_trace;
+		END IF;
+		UPDATE holdfast t SET expires = r.expires, label = r.label, trace = r.trace, gone = r.gone WHERE t.name = key;
+		PERFORM holdfast_survives(true);
+		reply := 'granted';
+		lease_token := permit_token;
+		RETURN;
+	END IF;
+
+	-- Step 4: Find the owner's position. A waiter that comes back after it has missed its turn was slow, and goes first.
+	IF r.line <> '{}' THEN
+		r.line := holdfast_alive(r.line, me, at);
+		ahead := holdfast_front(r.line, me);
+	END IF;
+	IF queue AND ahead = cardinality(r.line) THEN
+		PERFORM FROM holdfast t WHERE t.name = key || '{passed}' || me;
+		IF FOUND THEN
+			r.line := holdfast_waiter_entry(me, at, max_holders, my_trace, my_label, listens, missed_turn => true) || r.line;
+			ahead := 0;
+		END IF;
+	END IF;
+
+	-- Step 5: Decide whether the owner is admitted.
+	retry_in := r.expires - at;
+	IF is_free THEN
+		-- The turns count from the end of the last lease, which lies in the future only if the clock was set back.
+		retry_in := least(retry_in, 0) + holdfast_turns(r.line, ahead);
+	ELSIF wants_permit AND holders > 0 AND holders + ahead >= max_holders THEN
+		-- The lock seems full, but its count may include expired permits.
+		SELECT permits, soonest - at INTO holders, retry_in FROM holdfast_tally(key, at);
+		r.owner := holdfast_shared_owner(holders);
+	END IF;
+	-- Exclusion: no permit is granted beside an exclusive lease, or during a cool-down.
+	has_free_permit := wants_permit AND (is_free OR holders > 0) AND holdfast_fits(r.line, ahead, holders, max_holders);
+	-- Exclusion: retry_in is positive while any lease or permit lasts, and only an admitted request reaches step 7.
+	is_admitted := has_free_permit OR retry_in <= 0;
+	IF is_admitted THEN
+		-- Exclusion: this finds nothing while a fenced transaction that relied on the last lease has the row FOR KEY SHARE.
+		PERFORM FROM holdfast t WHERE t.name = key FOR UPDATE SKIP LOCKED;
+		IF NOT FOUND THEN
+			is_admitted := false;
+			retry_in := FENCED_RETRY_US;
+			holder_label := holdfast_blocker(key, r.label);
+			holder_trace := r.trace;
+		END IF;
+	END IF;
+
+	-- Step 6: Refuse the owner, and queue it.
+	IF is_admitted IS NOT TRUE THEN
+		reply := CASE WHEN r.owner = 'rest' AND NOT is_free THEN 'rests' ELSE 'held' END;
+		IF NOT is_free THEN
+			holder_label := r.label;
+			holder_trace := r.trace;
+			cached_result := r.value;
+			lease_token := CASE WHEN reply = 'held' AND holders = 0 THEN r.token ELSE 0 END;
+		END IF;
+		is_queued := queue AND cached_result = '' AND ahead < MAX_QUEUE_LENGTH;
+		IF is_queued THEN
+			-- A shared lock may never be free, so a dead waiter would never miss its turn. Its entry expires early instead.
+			silent_for := CASE WHEN reply = 'held' AND (wants_permit OR holders > 0) THEN least(retry_in, MAX_SHARED_WAIT_US) ELSE retry_in END;
+			r.line[ahead + 1] := holdfast_waiter_entry(me, at + silent_for + WAITER_ALIVE_US, max_holders, my_trace, my_label, listens,
+				missed_turn => holdfast_entry_missed_turn(r.line[ahead + 1]));
+			UPDATE holdfast t SET owner = r.owner, line = r.line, gone = r.gone WHERE t.name = key;
+		END IF;
+		PERFORM holdfast_survives(false);
+		RETURN;
+	END IF;
+
+	-- Step 7: Leave the queue, and grant the lease. The waiters ahead stay if there are permits for them too.
+	IF has_free_permit THEN
+		r.line := r.line[:ahead] || r.line[ahead + 2:];
+	ELSE
+		passed := r.line[:ahead];
+		r.line := r.line[ahead + 2:];
+	END IF;
+	-- Token order: the token is above all those of the last grant, even if the clock was set back.
+	lease_token := greatest(at, r.token + TOKENS_PER_GRANT, min_token);
+	IF wants_permit THEN
+		-- Exclusion: permits from before the lock was broken must not count again, so they are deleted whatever their expiry.
+		IF is_free THEN
+			PERFORM holdfast_tally(key, at => 9223372036854775807);
+		END IF;
+		INSERT INTO holdfast (name, token, expires, label, trace) VALUES (key || '{permit}' || me, lease_token, at + ttl, my_label, my_trace)
+		ON CONFLICT (name) DO UPDATE SET token = excluded.token, expires = excluded.expires;
+		r.owner := holdfast_shared_owner(holders + 1);
+		r.token := lease_token + 1; -- Token order: a permit's token neither passes a fence nor breaks the whole lock.
+		IF r.line <> '{}' THEN
+			PERFORM holdfast_notify(r.line[1], holders + 1);
+		END IF;
+	ELSE
+		r.owner := me;
+		r.token := lease_token;
+		has_waiters := r.line <> '{}';
+	END IF;
+	-- Exclusion: a short permit does not shorten the time for which the lock is taken.
+	IF is_free OR at + ttl > r.expires THEN
+		r.expires := at + ttl;
+		r.label := my_label;
+		r.trace := my_trace;
+	END IF;
+	UPDATE holdfast t SET owner = r.owner, token = r.token, expires = r.expires, label = r.label, trace = r.trace, value = '',
+		line = r.line, gone = r.gone
+	WHERE t.name = key;
+	IF passed <> '{}' THEN
+		PERFORM holdfast_note(key || '{passed}' || holdfast_entry_owner(e), at) FROM unnest(passed) e;
+	END IF;
+	PERFORM holdfast_survives(true);
+	reply := 'granted';
 END $$;
 
--- Ends a lease, or the wait for one; for rest µs more the name stays taken, and others are told
--- val. bury: refuse requests of this owner that come later. said: released; gone; taken.
-CREATE OR REPLACE FUNCTION holdfast_release(key text, me text, bury boolean, rest bigint, val text, OUT said text)
+-- Finds the waiters that should repeat their requests. A process polls this for all its waiters at once. It neither writes
+-- nor locks, and only holdfast_request decides who gets a lock.
+--
+-- keys, owners  the lock and the owner of each waiter
+--
+-- called  the owners that are due, separated by spaces. Each is followed by 0, or in a cool-down by the time at which
+--         that ends, so that the process wakes a waiter only once for it.
+-- pause   the µs until the next poll
+CREATE OR REPLACE FUNCTION holdfast_due(keys text[], owners text[], OUT called text, OUT pause bigint)
 LANGUAGE plpgsql AS $$
 DECLARE
-	next text;
+	TURN_US          CONSTANT int := 300 * 1000;
+	ENTRY_REFRESH_US CONSTANT int := 1800 * 1000;
+	MIN_PAUSE_US     CONSTANT int := 2 * 1000;
+	MAX_PAUSE_US     CONSTANT int := 100 * 1000;
+
+	at bigint := holdfast_now();
 BEGIN
-	IF bury THEN
-		PERFORM holdfast_lock(key);
-	END IF;
-	UPDATE holdfast t SET owner = CASE WHEN rest > 0 THEN 'rest' ELSE '' END, expires = holdfast_now() + rest, trace = '', value = val,
-		label = CASE WHEN rest > 0 THEN t.label ELSE '' END,
-		line = CASE WHEN val = '' THEN t.line ELSE '{}' END -- the value is what they wait for
-		WHERE t.name = key AND t.owner = me AND t.expires > holdfast_now()
-		RETURNING 'released', t.line[1] INTO said, next;
-	IF rest = 0 AND substr(next, 39, 1) <> '-' THEN -- the server takes notifications one at a time, so none is sent in vain
-		PERFORM pg_notify('holdfast', left(next, 22));
-	END IF;
-	IF said IS NULL THEN
-		said := coalesce((SELECT 'taken' FROM holdfast t WHERE t.name = key AND t.owner <> '' AND t.expires > holdfast_now()), 'gone');
-	END IF;
-	IF bury THEN
-		PERFORM holdfast_retire(key, me, holdfast_now());
-	END IF;
-	PERFORM holdfast_survives(rest > 0);
+	WITH locks AS MATERIALIZED (
+		SELECT name, owner, token, expires, queue,
+			CASE WHEN expires > at THEN holdfast_permits(owner) ELSE 0 END AS holders,
+			ARRAY(SELECT holdfast_entry_owner(e) FROM unnest(queue) WITH ORDINALITY u(e, i) ORDER BY i) AS waiters
+		FROM holdfast, holdfast_alive(line, '', at) queue
+		WHERE name = ANY (keys))
+	SELECT
+		coalesce(string_agg(w.me || CASE WHEN t.owner = 'rest' AND t.expires > at THEN t.expires ELSE 0 END, ' ') FILTER (WHERE CASE
+			-- The lock is in a cool-down, or it is free and the clock was set back.
+			WHEN t.owner IN ('', 'rest') AND t.expires > at THEN true
+			-- The waiter's entry is missing, or about to expire.
+			WHEN coalesce(holdfast_entry_until(t.queue[ahead + 1]), 0) < at + ENTRY_REFRESH_US THEN true
+			-- The lock has an exclusive holder.
+			WHEN t.expires > at AND t.holders = 0 THEN false
+			-- The turns of all waiters ahead are over. The first comparison only saves most calls of the function.
+			WHEN t.expires + TURN_US * ahead <= at AND t.expires + holdfast_turns(t.queue, ahead) <= at THEN true
+			-- Any other waiter is due only if it wants a permit, and one is left for it.
+			ELSE holdfast_entry_shared(t.queue[ahead + 1]) AND holdfast_fits(t.queue, ahead, t.holders, holdfast_limit(t.queue[ahead + 1]))
+		END), ''),
+		-- A token is the time of its grant. A young lease may soon be released, and a waiter far back has time.
+		coalesce(min(least(MAX_PAUSE_US, greatest(MIN_PAUSE_US, (at - t.token) / 4) * (ahead + 1))), MAX_PAUSE_US)
+	INTO called, pause
+	FROM unnest(keys, owners) w(key, me) JOIN locks t ON t.name = w.key,
+		coalesce(array_position(t.waiters, w.me) - 1, cardinality(t.waiters)) ahead;
 END $$;
 
--- Is holdfast_renew for a permit.
+
+-- 8. Renewing, releasing and breaking a permit
+
+-- Extends a permit to at least ttl µs from now. It never creates one.
+--
+-- renewed              tok is the permit's token, and waits is false.
+-- gone, taken, forced  These are as for holdfast_renew.
 CREATE OR REPLACE FUNCTION holdfast_renew_permit(key text, me text, ttl bigint, OUT said text, OUT tok bigint, OUT waits boolean)
 LANGUAGE plpgsql AS $$
 DECLARE
+	reply       ALIAS FOR said;
+	lease_token ALIAS FOR tok;
+	has_waiters ALIAS FOR waits;
+
 	r      holdfast := holdfast_lock(key);
 	at     bigint := holdfast_now();
 	permit holdfast;
 BEGIN
+	-- Step 1: Extend the permit, or let holdfast_renew find out why it is lost.
+	-- Exclusion: a permit is not revived after it has expired or its lock was broken, since another holder may have it by now.
 	UPDATE holdfast p SET expires = greatest(p.expires, at + ttl)
-		WHERE p.name = key || '{permit}' || me AND p.expires > at AND holdfast_permits(r.owner) > 0 RETURNING * INTO permit;
+	WHERE p.name = key || '{permit}' || me AND p.expires > at AND holdfast_permits(r.owner) > 0
+	RETURNING * INTO permit;
 	IF NOT FOUND THEN
-		SELECT * INTO said, tok, waits FROM holdfast_renew(key, me, ttl, 0); -- It finds the reason.
+		SELECT * INTO reply, lease_token, has_waiters FROM holdfast_renew(key, me, ttl, 0);
 		RETURN;
 	END IF;
-	UPDATE holdfast t SET expires = permit.expires, label = permit.label, trace = permit.trace WHERE t.name = key AND t.expires < permit.expires;
-	said := 'renewed'; tok := permit.token; waits := false;
+
+	-- Step 2: Extend the lock's row.
+	-- Exclusion: an exclusive request looks only at that row, so it must last as long as each permit.
+	UPDATE holdfast t SET expires = permit.expires, label = permit.label, trace = permit.trace
+	WHERE t.name = key AND t.expires < permit.expires;
 	PERFORM holdfast_survives(true);
+	reply := 'renewed';
+	lease_token := permit.token;
+	has_waiters := false;
 END $$;
 
--- Is holdfast_release for a permit. said: released; gone.
+-- Ends a permit, or the wait for one. With bury it also leaves a tombstone.
+--
+-- released  The owner had a permit.
+-- gone      It had none, or that had expired.
 CREATE OR REPLACE FUNCTION holdfast_release_permit(key text, me text, bury boolean, OUT said text)
 LANGUAGE plpgsql AS $$
 DECLARE
-	r      holdfast := holdfast_lock(key);
-	at     bigint := holdfast_now();
-	inside bigint := holdfast_permits(r.owner);
-	ends   bigint;
+	leaves_tombstone ALIAS FOR bury;
+	reply            ALIAS FOR said;
+
+	r              holdfast := holdfast_lock(key);
+	at             bigint := holdfast_now();
+	holders        bigint := holdfast_permits(r.owner);
+	permit_expires bigint;
 BEGIN
-	said := 'gone';
-	DELETE FROM holdfast p WHERE p.name = key || '{permit}' || me RETURNING p.expires INTO ends;
-	IF inside > 0 AND ends > at THEN
-		said := 'released'; inside := inside - 1;
-		IF ends >= r.expires THEN
-			SELECT permits, latest, who, span INTO inside, r.expires, r.label, r.trace FROM holdfast_tally(key, at);
+	-- Step 1: Delete the permit.
+	DELETE FROM holdfast p WHERE p.name = key || '{permit}' || me RETURNING p.expires INTO permit_expires;
+	reply := 'gone';
+
+	-- Step 2: Free it in the lock's row, and notify the first waiter.
+	-- Exclusion: only a permit that still counts lowers the count.
+	IF holders > 0 AND permit_expires > at THEN
+		reply := 'released';
+		holders := holders - 1;
+		IF permit_expires >= r.expires THEN -- The row must now describe the last of the others.
+			SELECT permits, latest, who, span INTO holders, r.expires, r.label, r.trace FROM holdfast_tally(key, at);
 		END IF;
-		UPDATE holdfast t SET owner = holdfast_shared_owner(inside), expires = r.expires, label = r.label, trace = r.trace WHERE t.name = key;
-		PERFORM holdfast_notify(r.line[1], inside);
+		UPDATE holdfast t SET owner = holdfast_shared_owner(holders), expires = r.expires, label = r.label, trace = r.trace WHERE t.name = key;
+		PERFORM holdfast_notify(r.line[1], holders);
 	END IF;
-	IF bury THEN
+
+	-- Step 3: Refuse the owner's late requests.
+	IF leaves_tombstone THEN
 		PERFORM holdfast_retire(key, me, at);
 	END IF;
 	PERFORM holdfast_survives(false);
 END $$;
 
--- Says who of those that wait should ask again: 22 characters of owner, then 0 if it is their turn,
--- else which rest has begun, of which they are to be told once. And it says when to look again (µs):
--- a name that was taken a moment ago may soon be free, and those at the back have time.
--- Waiters whose entry is missing or about to expire also get a 0.
-CREATE OR REPLACE FUNCTION holdfast_due(keys text[], owners text[], OUT called text, OUT pause bigint)
-LANGUAGE plpgsql AS $$
-DECLARE
-	at bigint := holdfast_now();
-BEGIN
-	WITH t AS MATERIALIZED (
-		SELECT name, owner, token, expires, queue, ARRAY(SELECT left(e, 22) FROM unnest(queue) WITH ORDINALITY u(e, i) ORDER BY i) waiters
-		FROM holdfast, holdfast_alive(line, '', at) queue WHERE name = ANY (keys))
-	SELECT
-		coalesce(string_agg(w.me || CASE WHEN t.owner = 'rest' AND t.expires > at THEN t.expires ELSE 0 END, ' ') FILTER (WHERE CASE
-			WHEN t.owner IN ('', 'rest') AND t.expires > at THEN true
-			WHEN coalesce(substr(t.queue[front + 1], 23, 16)::bigint, 0) < at + 1800000 THEN true
-			WHEN t.expires > at AND holdfast_permits(t.owner) = 0 THEN false
-			WHEN t.expires + 300000 * front <= at AND t.expires + holdfast_turns(t.queue, front) <= at THEN true
-			ELSE substr(t.queue[front + 1], 40, 1) = '{' AND
-				holdfast_fits(t.queue, front, CASE WHEN t.expires > at THEN holdfast_permits(t.owner) ELSE 0 END, holdfast_limit(t.queue[front + 1]))
-		END), ''),
-		coalesce(min(least(100000, greatest(2000, (at - t.token) / 4) * (front + 1))), 100000)
-	INTO called, pause
-	FROM unnest(keys, owners) w(key, me) JOIN t ON t.name = w.key, coalesce(array_position(t.waiters, w.me) - 1, cardinality(t.waiters)) front;
-END $$;
-
--- Is holdfast_due under the name that every release has.
-CREATE OR REPLACE FUNCTION holdfast_called(keys text[], owners text[], OUT called text, OUT pause bigint)
-LANGUAGE plpgsql AS $$
-BEGIN
-	SELECT * INTO called, pause FROM holdfast_due(keys, owners);
-END $$;
-
--- Ends the permit that has the token. said: broken; gone.
+-- Takes away the permit that has the token tok, for an operator.
+--
+-- broken  The permit has ended, and its holder's next renewal says so.
+-- gone    No permit that counts has this token.
 CREATE OR REPLACE FUNCTION holdfast_break_permit(key text, tok bigint, OUT said text)
 LANGUAGE plpgsql AS $$
 DECLARE
-	holder text := (SELECT right(p.name, 22) FROM holdfast p WHERE p.name > key || '{permit}' AND p.name < key || '{permit~' AND p.token = tok);
+	seen_token ALIAS FOR tok;
+	reply      ALIAS FOR said;
+
+	holder text;
 BEGIN
-	said := 'gone';
+	-- Step 1: Find the holder, with which the name of the permit's row ends.
+	-- Exclusion: only the permit that the operator has seen is ended.
+	holder := (SELECT right(p.name, 22) FROM holdfast p WHERE p.name > key || '{permit}' AND p.name < key || '{permit~' AND p.token = seen_token);
 	IF holder IS NULL THEN
+		reply := 'gone';
 		RETURN;
 	END IF;
+
+	-- Step 2: Release the permit in its holder's name, and record why.
 	PERFORM holdfast_survives(true);
-	IF holdfast_release_permit(key, holder, false) = 'released' THEN
-		UPDATE holdfast t SET gone = holdfast_alive(t.gone, '', holdfast_now()) || (holder || (holdfast_now() + 60000000) || 'forced') WHERE t.name = key;
-		said := 'broken';
+	reply := holdfast_release_permit(key, holder, bury => false);
+	IF reply <> 'released' THEN
+		RETURN;
 	END IF;
+	UPDATE holdfast t SET gone = holdfast_alive(t.gone, '', holdfast_now()) || holdfast_gone_entry(holder, holdfast_now(), forced => true)
+	WHERE t.name = key;
+	reply := 'broken';
 END $$;
 
--- Ends the grant, the permit or the rest that token belongs to. The token in the row of a shared name ends
--- all its permits. said: broken; gone.
-CREATE OR REPLACE FUNCTION holdfast_break(key text, tok bigint, OUT said text)
-LANGUAGE plpgsql AS $$
-DECLARE
-	at bigint := holdfast_now();
-BEGIN
-	UPDATE holdfast t SET owner = '', expires = at, label = '', trace = '', value = '',
-		gone = CASE t.owner WHEN 'rest' THEN t.gone ELSE holdfast_alive(t.gone, '', at) || (t.owner || (at + 60000000) || 'forced') END
-		WHERE t.name = key AND t.owner <> '' AND t.expires > at AND tok >= t.token AND tok < t.token + 64;
-	said := CASE WHEN FOUND THEN 'broken' ELSE holdfast_break_permit(key, tok) END;
-END $$;
 
--- Saved values have a table and functions of their own, and nothing above depends on them. Running
--- the schema of an older release therefore leaves them intact.
+-- 9. Saved values
+--
+-- No other part depends on this one, and the schema of a release without saved values leaves it intact.
+
 CREATE TABLE IF NOT EXISTS holdfast_saved (
 	name    text COLLATE "C" PRIMARY KEY,
 	token   bigint NOT NULL, -- The version is (token, count).
@@ -493,49 +746,262 @@ CREATE TABLE IF NOT EXISTS holdfast_saved (
 	value   text   NOT NULL  -- It is '' after a deletion.
 );
 
--- Stores val for keep µs if me holds the name and the version is newer. The version lasts for linger µs
--- more. On a node of a redlock an empty me skips the check. said: saved, with the version that is
--- stored afterwards; gone; taken.
+-- Stores a value if me holds the lock and the version is newer than the stored one.
+--
+-- node                  whether this server is a node of a Redlock, on which an empty me skips the check of the holder
+-- new_token, new_count  the version
+-- keep                  for how many µs the value lasts
+-- linger                for how many µs more its version lasts
+-- val                   the value, or '' to delete it
+--
+-- saved  tok and cnt are the version that is stored afterwards, which may be a newer one than the caller's.
+-- gone   The lock is free.
+-- taken  Another owner has the lock.
 CREATE OR REPLACE FUNCTION holdfast_save(key text, me text, node boolean, new_token bigint, new_count bigint, keep bigint, linger bigint, val text,
 	OUT said text, OUT tok bigint, OUT cnt bigint)
 LANGUAGE plpgsql AS $$
 DECLARE
+	new_value    ALIAS FOR val;
+	reply        ALIAS FOR said;
+	stored_token ALIAS FOR tok;
+	stored_count ALIAS FOR cnt;
+
 	r    holdfast;
 	at   bigint;
 	page bigint := floor(random() * pg_relation_size('holdfast_saved') / current_setting('block_size')::int);
 BEGIN
-	-- The row lock delays the next grant until this write is committed, so the next holder loads it.
+	-- Step 1: Refuse a caller that does not hold the lock.
+	-- Exclusion: the row lock delays the next grant until this write is committed, so the next holder loads it.
 	SELECT * INTO r FROM holdfast h WHERE h.name = key FOR SHARE;
 	at := holdfast_now();
-	said := CASE
+	reply := CASE
 		WHEN node AND me = '' THEN 'saved'
 		WHEN (r.owner <> '' AND r.expires > at) IS NOT TRUE THEN 'gone'
 		WHEN r.owner = me THEN 'saved'
 		ELSE 'taken' END;
-	tok := 0; cnt := 0;
-	PERFORM holdfast_survives(said = 'saved');
-	IF said <> 'saved' THEN
+	PERFORM holdfast_survives(reply = 'saved');
+	IF reply <> 'saved' THEN
+		stored_token := 0;
+		stored_count := 0;
 		RETURN;
 	END IF;
-	INSERT INTO holdfast_saved AS s (name, token, count, expires, forget, value) VALUES (key, new_token, new_count, at + keep, at + keep + linger, val)
-		ON CONFLICT (name) DO UPDATE SET token = new_token, count = new_count, expires = excluded.expires, value = val,
-			forget = greatest(excluded.forget, CASE WHEN node THEN s.forget END)
-		WHERE (new_token, new_count) > (s.token, s.count) OR s.forget <= at;
-	SELECT s.token, s.count INTO tok, cnt FROM holdfast_saved s WHERE s.name = key;
-	-- Each write sweeps one random page, so no cleanup job has to run.
+
+	-- Step 2: Store the value.
+	INSERT INTO holdfast_saved AS s (name, token, count, expires, forget, value)
+	VALUES (key, new_token, new_count, at + keep, at + keep + linger, new_value)
+	ON CONFLICT (name) DO UPDATE SET token = new_token, count = new_count, expires = excluded.expires, value = new_value,
+		forget = greatest(excluded.forget, CASE WHEN node THEN s.forget END)
+	-- Token order: a late copy of an older write does not replace a newer one.
+	WHERE (new_token, new_count) > (s.token, s.count) OR s.forget <= at;
+	SELECT s.token, s.count INTO stored_token, stored_count FROM holdfast_saved s WHERE s.name = key;
+
+	-- Step 3: Sweep one random page, so that no cleanup job has to run.
 	DELETE FROM holdfast_saved WHERE ctid = ANY (ARRAY(
 		SELECT ctid FROM holdfast_saved
 		WHERE ctid >= format('(%s,0)', page)::tid AND ctid < format('(%s,0)', page + 1)::tid AND forget <= at
 		FOR UPDATE SKIP LOCKED));
 END $$;
 
--- Returns the row of a name, if it has one. A standby or a demoted primary may lack the newest
--- write, so it fails there as a write would.
+-- Returns the row of a lock's saved value, if it has one.
 CREATE OR REPLACE FUNCTION holdfast_load(key text) RETURNS SETOF holdfast_saved
 LANGUAGE plpgsql AS $$
 BEGIN
+	-- A standby or a demoted primary may lack the newest write, so a load fails there as a write would.
 	IF current_setting('transaction_read_only')::boolean THEN
 		RAISE read_only_sql_transaction USING MESSAGE = 'holdfast loads saved values only from a writable primary';
 	END IF;
 	RETURN QUERY SELECT * FROM holdfast_saved s WHERE s.name = key;
 END $$;
+
+
+-- 10. Exclusive locks
+--
+-- Every release has these five functions. Release a32893e may run its schema after this one, which restores its own
+-- versions of them. So the functions above rely only on what those did in that release too.
+
+-- While the database has the holdfast_acquire of a32893e, no role has needed the functions that came later.
+DO $$ BEGIN
+	PERFORM FROM pg_proc JOIN pg_namespace n ON n.oid = pronamespace
+	WHERE nspname = current_schema() AND proname = 'holdfast_acquire' AND prosrc NOT LIKE '%holdfast_request%';
+	IF FOUND THEN
+		CALL holdfast_copy_rights('holdfast_acquire', '{holdfast_limit, holdfast_without, holdfast_turns, holdfast_fits, holdfast_notify,
+			holdfast_note, holdfast_retire, holdfast_shared_owner, holdfast_permits, holdfast_tally, holdfast_blocker, holdfast_request,
+			holdfast_due, holdfast_renew_permit, holdfast_release_permit, holdfast_save, holdfast_load}');
+		CALL holdfast_copy_rights('holdfast_break', '{holdfast_break_permit}');
+	END IF;
+END $$;
+
+-- Requests an exclusive lease. The arguments and replies are those of holdfast_request. The store looks for that name in
+-- this function's text to see whether the database is migrated.
+CREATE OR REPLACE FUNCTION holdfast_acquire(key text, me text, ttl bigint, lowest bigint, my_label text, my_trace text, queue boolean, listens boolean,
+	OUT said text, OUT at bigint, OUT mark bigint, OUT tok bigint, OUT wait bigint, OUT waits boolean, OUT who text, OUT span text, OUT kept text)
+LANGUAGE plpgsql AS $$
+DECLARE
+	min_token ALIAS FOR lowest;
+
+	TOKENS_PER_GRANT  CONSTANT int := 64;
+	MAX_TOKEN_LEAD_US CONSTANT bigint := 3600 * 1000000::bigint;
+BEGIN
+	-- Step 1: Grant a lock that was released, and has no waiters or tombstones. Step 2 would take twice as long for that.
+	UPDATE holdfast t SET owner = me, expires = free.now + ttl, label = my_label, trace = my_trace, value = '',
+		-- Token order: the token is above all those of the last grant, even if the clock was set back.
+		token = greatest(free.now, free.token + TOKENS_PER_GRANT, min_token)
+	FROM (
+		-- Exclusion: the row has no owner, and no other request or fenced transaction has locked it.
+		SELECT token, holdfast_now() AS now FROM holdfast
+		WHERE name = key AND owner = '' AND line = '{}' AND gone = '{}' FOR UPDATE SKIP LOCKED) free
+	-- Token order: the floor has the same limit as in holdfast_request.
+	WHERE t.name = key AND min_token <= free.now + MAX_TOKEN_LEAD_US
+	RETURNING 'granted', free.now, free.token, t.token, 0, false, '', '', '' INTO said, at, mark, tok, wait, waits, who, span, kept;
+	IF FOUND THEN
+		PERFORM holdfast_survives(true);
+		RETURN;
+	END IF;
+
+	-- Step 2: Pass on every other request.
+	SELECT * INTO said, at, mark, tok, wait, waits, who, span, kept
+	FROM holdfast_request(key, me, ttl, min_token, my_label, my_trace, queue, listens, most => 0);
+END $$;
+
+-- Has the arguments and results of holdfast_due, under the name that every release knows.
+CREATE OR REPLACE FUNCTION holdfast_called(keys text[], owners text[], OUT called text, OUT pause bigint)
+LANGUAGE plpgsql AS $$
+BEGIN
+	SELECT * INTO called, pause FROM holdfast_due(keys, owners);
+END $$;
+
+-- Extends a lease to at least ttl µs from now, and raises its token to at least lowest. It never creates a lease.
+--
+-- renewed  tok is the token, and waits says whether the queue has a live waiter.
+-- gone     The lease has ended, and the lock is free.
+-- taken    Another owner has the lock, or it is in a cool-down.
+-- forced   An operator has broken the lease.
+-- ahead    lowest is too far ahead of the clock.
+CREATE OR REPLACE FUNCTION holdfast_renew(key text, me text, ttl bigint, lowest bigint, OUT said text, OUT tok bigint, OUT waits boolean)
+LANGUAGE plpgsql AS $$
+DECLARE
+	min_token   ALIAS FOR lowest;
+	reply       ALIAS FOR said;
+	lease_token ALIAS FOR tok;
+	has_waiters ALIAS FOR waits;
+
+	MAX_TOKEN_LEAD_US CONSTANT bigint := 3600 * 1000000::bigint;
+
+	at bigint := holdfast_now();
+	r  holdfast;
+BEGIN
+	-- Step 1: Reject a token that is too far ahead, unless the row has it already because the clock was set back.
+	-- Token order: a token's lead has the same limit as in holdfast_request.
+	IF min_token > at + MAX_TOKEN_LEAD_US THEN
+		PERFORM FROM holdfast t WHERE t.name = key AND t.token >= min_token;
+		IF NOT FOUND THEN
+			reply := 'ahead';
+			lease_token := 0;
+			has_waiters := false;
+			RETURN;
+		END IF;
+	END IF;
+
+	-- Step 2: Extend the lease.
+	-- Exclusion: only its owner extends a lease, which is neither revived nor shortened. Token order: the token never falls.
+	UPDATE holdfast t SET expires = greatest(t.expires, at + ttl), token = greatest(t.token, min_token)
+	WHERE t.name = key AND t.owner = me AND t.expires > at
+	RETURNING t.token, t.line <> '{}' AND holdfast_alive(t.line, '', at) <> '{}' INTO lease_token, has_waiters;
+	IF FOUND THEN
+		PERFORM holdfast_survives(true);
+		reply := 'renewed';
+		RETURN;
+	END IF;
+
+	-- Step 3: Find out why it is lost.
+	SELECT * INTO r FROM holdfast t WHERE t.name = key;
+	reply := CASE
+		WHEN EXISTS (SELECT FROM unnest(r.gone) e WHERE holdfast_entry_owner(e) = me AND holdfast_entry_forced(e)) THEN 'forced'
+		WHEN r.owner NOT IN ('', me) AND r.expires > at THEN 'taken'
+		ELSE 'gone' END;
+	lease_token := 0;
+	has_waiters := false;
+	PERFORM holdfast_survives(false);
+END $$;
+
+-- Ends a lease, or the wait for one.
+--
+-- bury  whether to leave a tombstone, since a request of this owner may still be on its way
+-- rest  the cool-down in µs, for which the lock stays taken
+-- val   the cached result that requests get during the cool-down, or ''
+--
+-- released  The owner had the lease.
+-- gone      It had none, and the lock is free.
+-- taken     Another owner has the lock, or it is in a cool-down.
+CREATE OR REPLACE FUNCTION holdfast_release(key text, me text, bury boolean, rest bigint, val text, OUT said text)
+LANGUAGE plpgsql AS $$
+DECLARE
+	leaves_tombstone ALIAS FOR bury;
+	cool_down        ALIAS FOR rest;
+	cached_result    ALIAS FOR val;
+	reply            ALIAS FOR said;
+
+	first_waiter text;
+BEGIN
+	-- Step 1: Lock the row, so that no late request is granted between steps 2 and 3.
+	IF leaves_tombstone THEN
+		PERFORM holdfast_lock(key);
+	END IF;
+
+	-- Step 2: End the lease, and notify the first waiter.
+	UPDATE holdfast t SET expires = holdfast_now() + cool_down, trace = '', value = cached_result,
+		owner = CASE WHEN cool_down > 0 THEN 'rest' ELSE '' END,
+		label = CASE WHEN cool_down > 0 THEN t.label ELSE '' END,
+		line = CASE WHEN cached_result = '' THEN t.line ELSE '{}' END -- The result is all that the waiters want.
+	-- Exclusion: only its owner ends a lease.
+	WHERE t.name = key AND t.owner = me AND t.expires > holdfast_now()
+	RETURNING t.line[1] INTO first_waiter;
+	IF FOUND THEN
+		reply := 'released';
+		IF cool_down = 0 AND holdfast_entry_listens(first_waiter) THEN
+			PERFORM pg_notify('holdfast', holdfast_entry_owner(first_waiter));
+		END IF;
+	ELSIF EXISTS (SELECT FROM holdfast t WHERE t.name = key AND t.owner <> '' AND t.expires > holdfast_now()) THEN
+		reply := 'taken';
+	ELSE
+		reply := 'gone';
+	END IF;
+
+	-- Step 3: Refuse the owner's late requests.
+	IF leaves_tombstone THEN
+		PERFORM holdfast_retire(key, me, holdfast_now());
+	END IF;
+	PERFORM holdfast_survives(cool_down > 0);
+END $$;
+
+-- Takes away the lease, the permit or the cool-down that the token tok belongs to, for an operator. The token in the row
+-- of a shared lock ends all its permits.
+--
+-- broken  It has ended. Its holder works on until its next renewal.
+-- gone    It had already ended.
+CREATE OR REPLACE FUNCTION holdfast_break(key text, tok bigint, OUT said text)
+LANGUAGE plpgsql AS $$
+DECLARE
+	seen_token ALIAS FOR tok;
+	reply      ALIAS FOR said;
+
+	TOKENS_PER_GRANT CONSTANT int := 64;
+
+	at bigint := holdfast_now();
+BEGIN
+	-- Step 1: Free the lock, and record that its holder was broken. Token order: the row keeps its token.
+	UPDATE holdfast t SET owner = '', expires = at, label = '', trace = '', value = '',
+		gone = CASE WHEN t.owner = 'rest' THEN t.gone ELSE holdfast_alive(t.gone, '', at) || holdfast_gone_entry(t.owner, at, forced => true) END
+	WHERE t.name = key AND t.owner <> '' AND t.expires > at
+		-- Exclusion: only the grant that the operator has seen is ended, and no later one.
+		AND seen_token >= t.token AND seen_token < t.token + TOKENS_PER_GRANT;
+	IF FOUND THEN
+		reply := 'broken';
+		RETURN;
+	END IF;
+
+	-- Step 2: Look for a permit with that token.
+	reply := holdfast_break_permit(key, seen_token);
+END $$;
+
+DROP PROCEDURE holdfast_copy_rights(name, name[]);

@@ -9,6 +9,11 @@
 //
 // Requests run one at a time, so the test sees which row locks a request takes, but not in which order.
 //
+// Further tests migrate databases in which EXECUTE is revoked from PUBLIC. A benchmark needs valgrind, and fails if today's
+// text costs the server more than 1.05 times the instructions of the released one:
+//
+//	go test -C internal/lab -run '^$' -bench . -benchtime 1x ./compat/schema
+//
 // The old texts come from the git history, so the test needs a full clone. After a change to the schema, try other
 // seeds too:
 //

@@ -24,7 +24,7 @@ const prepared = `SET enable_seqscan = off
 PREPARE acquire AS SELECT * FROM holdfast_acquire($1, $2, 3600000000, 0, 'label', 'trace', $3, true)
 PREPARE renew AS SELECT * FROM holdfast_renew($1, $2, 3600000000, 0)
 PREPARE release AS SELECT * FROM holdfast_release($1, $2, $3, 0, '')
-PREPARE poll AS SELECT * FROM holdfast_called(ARRAY['a'], ARRAY[$1::text])
+PREPARE poll AS SELECT * FROM holdfast_called($1, $2)
 PREPARE acquire_permit AS SELECT * FROM holdfast_request($1, $2, 3600000000, 0, 'label', 'trace', $3, true, 2)
 PREPARE release_permit AS SELECT * FROM holdfast_release_permit($1, $2, $3)
 `
@@ -33,15 +33,33 @@ func execute(statement string, args ...any) string {
 	return "EXECUTE " + invocation(statement, args...)
 }
 
-// contended has that many waiters. In each cycle another one queues, the holder releases, and the first is called and granted.
+// contended has that many waiters in one process. In each cycle another one queues, the holder releases, the process polls
+// for all of them, and the first is granted.
 func contended(waiters int) workload {
 	return func(cycle int) []string {
-		first := ownerNumber(cycle - waiters)
 		requests := []string{execute("acquire", "a", ownerNumber(cycle), true)}
 		if cycle <= waiters {
 			return requests
 		}
-		return append(requests, execute("release", "a", ownerNumber(cycle-waiters-1), false), execute("poll", first), execute("acquire", "a", first, true))
+		var names, owners []string
+		for n := cycle - waiters; n <= cycle; n++ {
+			names, owners = append(names, "a"), append(owners, ownerNumber(n))
+		}
+		return append(requests,
+			execute("release", "a", ownerNumber(cycle-waiters-1), false),
+			execute("poll", names, owners),
+			execute("acquire", "a", owners[0], true))
+	}
+}
+
+// amongOtherLocks fills the table first. The server may then plan a query anew for each call.
+func amongOtherLocks(requests workload) workload {
+	return func(cycle int) []string {
+		if cycle > 0 {
+			return requests(cycle)
+		}
+		fill := "INSERT INTO holdfast (name, expires) SELECT i, holdfast_now() FROM generate_series(1, 10000) i; ANALYZE holdfast"
+		return append([]string{fill}, requests(cycle)...)
 	}
 }
 
@@ -54,6 +72,8 @@ var workloads = []struct {
 	}},
 	{"contended/waiters=4", contended(4)},
 	{"contended/waiters=40", contended(40)},
+	{"contended/waiters=4/names=10000", amongOtherLocks(contended(4))},
+	{"contended/waiters=40/names=10000", amongOtherLocks(contended(40))},
 	{"refused", func(cycle int) []string { return []string{execute("acquire", "a", ownerNumber(cycle), false)} }},
 	{"renewed", func(int) []string {
 		return []string{execute("acquire", "a", ownerNumber(0), true), execute("renew", "a", ownerNumber(0))}

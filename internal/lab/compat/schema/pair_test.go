@@ -35,8 +35,8 @@ type pair struct {
 	tick     int64  // The clock advances by this much with each reading within a request.
 	settings string // These statements begin the transaction of each request.
 
-	// A request that the released text refuses for a missing right is skipped, and is otherwise a failure.
-	skipsDenied bool
+	skipsDenied bool // A request that the released text refuses for a missing right is skipped, and no failure.
+	denied      int  // This many were skipped.
 
 	state   []string                   // It is that of the last outcome.
 	history []string                   // It has the steps since the tables were emptied.
@@ -105,6 +105,7 @@ func (p *pair) compare(function, request string) string {
 	settings := fmt.Sprintf("SET LOCAL clock.now = %d; SET LOCAL clock.tick = %d; %s", p.now, p.tick, p.settings)
 	want, err := p.released.send(settings, request)
 	if p.skipsDenied && isDenied(err) {
+		p.denied++
 		return ""
 	}
 	p.history = append(p.history, fmt.Sprintf("%s; %s; -- %s", settings, request, want.Reply))
