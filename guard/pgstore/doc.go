@@ -16,6 +16,7 @@
 // that the work does not use.
 //
 // The manual covers [migration and operation], and the [guarantees] after a crash or a failover.
+// [The page on the schema] follows a lock through its functions.
 //
 // # Saved values
 //
@@ -61,4 +62,5 @@
 //
 // [migration and operation]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/postgresql.md
 // [guarantees]: https://github.com/holdfast-go/holdfast/blob/main/docs/guarantees.md
+// [The page on the schema]: https://github.com/holdfast-go/holdfast/blob/main/guard/pgstore/schema.md
 package pgstore

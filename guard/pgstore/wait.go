@@ -14,7 +14,7 @@ import (
 const (
 	firstLook = 2 * time.Millisecond
 	slowLook  = 100 * time.Millisecond
-	alive     = 2 * time.Second // a waiter that does not ask again in time has left, see holdfast_acquire
+	alive     = 2 * time.Second // a waiter that does not ask again in time has left, see holdfast_request
 )
 
 // waiters are those of this process that have a place in a line. While there are any, one
