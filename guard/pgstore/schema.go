@@ -16,8 +16,8 @@ var schemaName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,62}$`)
 // first schema of the search_path, or brings them up to date. Several processes may run it at once if
 // each sends it in one call or one transaction. The database needs the encoding UTF8, and the program
 // that locks the rights SELECT, INSERT, UPDATE and DELETE on both tables, and EXECUTE on the functions,
-// which PostgreSQL grants to PUBLIC by default. Functions that an upgrade adds get the owner and the grants
-// of the existing ones.
+// which PostgreSQL grants to PUBLIC by default. An upgrade grants each role the new functions that its
+// locks need.
 func Schema() string { return schema }
 
 // InSchema names the PostgreSQL schema that has the tables. By default, or if name is empty, the

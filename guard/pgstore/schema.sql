@@ -1,5 +1,5 @@
 -- The tables and functions of holdfast's PostgreSQL store. Running this again, or over the schema of an older release,
--- keeps all data and rights. The functions run with the rights of their caller.
+-- keeps all data and locks no role out. The functions run with the rights of their caller.
 --
 -- https://github.com/holdfast-go/holdfast/blob/main/guard/pgstore/schema.md follows a lock through them. The checks that
 -- safety rests on are marked "Exclusion:" and "Token order:".
@@ -7,22 +7,21 @@
 -- A function that an older release lacks stands before its callers, so locks keep working if the statements are committed
 -- one by one. The parts are:
 --   1. The table of locks
---   2. The rights on new functions
---   3. The format of entries
---   4. The queue
---   5. Rows and transactions
---   6. The count of permits
---   7. Acquiring and waiting
---   8. Renewing, releasing and breaking a permit
---   9. Saved values
---  10. Exclusive locks
+--   2. The format of entries
+--   3. The queue
+--   4. Rows and transactions
+--   5. The count of permits
+--   6. Acquiring and waiting
+--   7. Renewing, releasing and breaking a permit
+--   8. Saved values
+--   9. The operations that every release has
 --
--- Durations are in µs, and times in µs since 1970 by the server's clock. Three arguments mean the same everywhere:
+-- Durations are in µs, and times in µs since 1970 by the server's clock. Most functions have some of these arguments:
 --   key  the name of a lock
 --   me   the caller's owner id, which has 22 characters
 --   at   the current time
 DO $$ BEGIN
-	PERFORM pg_advisory_xact_lock(x'686f6c6466617374'::bigint); -- Concurrent migrations take turns. The key spells holdfast.
+	PERFORM pg_advisory_xact_lock(x'686f6c6466617374'::bigint); -- Migrations in one transaction each take turns. The key spells holdfast.
 	IF current_setting('server_encoding') <> 'UTF8' THEN -- Drivers differ in how they convert, so one name could become two.
 		RAISE 'holdfast needs a database with the encoding UTF8, and this one has %', current_setting('server_encoding');
 	END IF;
@@ -56,45 +55,9 @@ CREATE OR REPLACE FUNCTION holdfast_now() RETURNS bigint
 LANGUAGE sql AS $$ SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint $$;
 
 
--- 2. The rights on new functions
-
--- Gives the functions in targets the owner and the grants of the function model. Where EXECUTE is revoked from PUBLIC, a
--- role could otherwise no longer call a function whose new text needs one of them. The last statement of this file drops
--- this procedure.
-CREATE OR REPLACE PROCEDURE holdfast_copy_rights(model name, targets name[])
-LANGUAGE plpgsql AS $$
-DECLARE
-	home         oid := (SELECT oid FROM pg_namespace WHERE nspname = current_schema());
-	model_owner  oid;
-	model_grants aclitem[];
-	target       regprocedure;
-	model_grant  record;
-BEGIN
-	SELECT proowner, proacl INTO model_owner, model_grants FROM pg_proc WHERE proname = model AND pronamespace = home;
-	FOR target IN
-		SELECT oid FROM pg_proc
-		WHERE proname = ANY (targets) AND pronamespace = home AND (proowner, proacl) IS DISTINCT FROM (model_owner, model_grants)
-	LOOP
-		-- Only the owner of a function can replace it in the next migration.
-		BEGIN
-			EXECUTE format('ALTER FUNCTION %s OWNER TO %s', target, model_owner::regrole);
-		EXCEPTION WHEN insufficient_privilege THEN
-			RAISE WARNING 'the function % cannot be given to %: %', target, model_owner::regrole, SQLERRM;
-		END;
-
-		EXECUTE format('REVOKE EXECUTE ON FUNCTION %s FROM PUBLIC', target);
-		FOR model_grant IN SELECT * FROM aclexplode(coalesce(model_grants, acldefault('f', model_owner))) LOOP
-			EXECUTE format('GRANT EXECUTE ON FUNCTION %s TO %s %s', target,
-				CASE WHEN model_grant.grantee = 0 THEN 'PUBLIC' ELSE model_grant.grantee::regrole::text END,
-				CASE WHEN model_grant.is_grantable THEN 'WITH GRANT OPTION' END);
-		END LOOP;
-	END LOOP;
-END $$;
-
-
--- 3. The format of entries
+-- 2. The format of entries
 --
--- An entry is an element of the column line or gone. Only the functions of this part know its format:
+-- An entry is an element of the column line or gone. In this file, only the functions of this part know its format:
 --
 --   characters  in line                                        in gone
 --   1 to 22     the owner                                      the owner
@@ -138,9 +101,36 @@ LANGUAGE sql AS $$ SELECT substr(entry, 40, 1) = '{' $$;
 CREATE OR REPLACE FUNCTION holdfast_entry_forced(entry text) RETURNS boolean
 LANGUAGE sql AS $$ SELECT substr(entry, 39) = 'forced' $$;
 
--- These only build and read text. Every operation reads the clock, so the roles that may do that are those that need them.
-CALL holdfast_copy_rights('holdfast_now', '{holdfast_waiter_entry, holdfast_gone_entry, holdfast_entry_owner, holdfast_entry_until,
-	holdfast_entry_missed_turn, holdfast_entry_listens, holdfast_entry_shared, holdfast_entry_forced}');
+-- Older releases lack the eight functions above. Where EXECUTE is revoked from PUBLIC, their callers would now fail, so
+-- they get the owner and the grants of holdfast_now, which every operation needs. They touch no table.
+DO $$
+DECLARE
+	model       record;
+	target      regprocedure;
+	model_grant record;
+BEGIN
+	SELECT pronamespace, proowner, proacl INTO model FROM pg_proc WHERE oid = 'holdfast_now()'::regprocedure;
+	FOR target IN
+		SELECT oid FROM pg_proc
+		WHERE pronamespace = model.pronamespace AND (proowner, proacl) IS DISTINCT FROM (model.proowner, model.proacl)
+			AND proname IN ('holdfast_waiter_entry', 'holdfast_gone_entry', 'holdfast_entry_owner', 'holdfast_entry_until',
+				'holdfast_entry_missed_turn', 'holdfast_entry_listens', 'holdfast_entry_shared', 'holdfast_entry_forced')
+	LOOP
+		-- Only the owner of a function can replace it in the next migration.
+		BEGIN
+			EXECUTE format('ALTER FUNCTION %s OWNER TO %s', target, model.proowner::regrole);
+		EXCEPTION WHEN insufficient_privilege THEN
+			RAISE WARNING 'the function % cannot be given to %: %', target, model.proowner::regrole, SQLERRM;
+		END;
+
+		EXECUTE format('REVOKE EXECUTE ON FUNCTION %s FROM PUBLIC', target);
+		FOR model_grant IN SELECT * FROM aclexplode(coalesce(model.proacl, acldefault('f', model.proowner))) LOOP
+			EXECUTE format('GRANT EXECUTE ON FUNCTION %s TO %s %s', target,
+				CASE WHEN model_grant.grantee = 0 THEN 'PUBLIC' ELSE model_grant.grantee::regrole::text END,
+				CASE WHEN model_grant.is_grantable THEN 'WITH GRANT OPTION' END);
+		END LOOP;
+	END LOOP;
+END $$;
 
 -- Returns a waiter's number of permits, or 0 if it wants an exclusive lock.
 CREATE OR REPLACE FUNCTION holdfast_limit(entry text) RETURNS bigint
@@ -155,7 +145,7 @@ BEGIN
 END $$;
 
 
--- 4. The queue
+-- 3. The queue
 
 -- Returns how many entries are ahead of that of me. That is all of them if me has none.
 CREATE OR REPLACE FUNCTION holdfast_front(line text[], me text) RETURNS int
@@ -211,8 +201,8 @@ BEGIN
 	RETURN NOT EXISTS (SELECT FROM unnest(line[:ahead]) e WHERE holdfast_limit(e) < max_holders);
 END $$;
 
--- Notifies the waiter of entry if it listens, and if there is room for it while inside permits are taken. The server
--- takes notifications one at a time, so none is sent in vain.
+-- Notifies the waiter of entry if it listens, and if there is room for it while inside permits are taken. Others are
+-- not notified, since the server commits transactions that notify one at a time.
 CREATE OR REPLACE FUNCTION holdfast_notify(entry text, inside bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -224,7 +214,7 @@ BEGIN
 END $$;
 
 
--- 5. Rows and transactions
+-- 4. Rows and transactions
 
 -- Decides whether this transaction has to survive a crash, whatever the server's default is. A position in the queue need
 -- not, nor a release, without which the lease expires. If several calls share a transaction, one that needs it decides.
@@ -317,7 +307,7 @@ BEGIN
 END $$;
 
 
--- 6. The count of permits
+-- 5. The count of permits
 
 -- Returns the column owner for a lock with that many permits, which may include expired ones. Permits count only while
 -- the lock's row has such an owner.
@@ -359,7 +349,7 @@ BEGIN
 END $$;
 
 
--- 7. Acquiring and waiting
+-- 6. Acquiring and waiting
 
 -- Grants an exclusive lease or a permit if it is the owner's turn. Otherwise it gives the owner a position in the queue.
 -- A waiter repeats this request until it has the lock.
@@ -626,7 +616,7 @@ BEGIN
 END $$;
 
 
--- 8. Renewing, releasing and breaking a permit
+-- 7. Renewing, releasing and breaking a permit
 
 -- Extends a permit to at least ttl µs from now. It never creates one.
 --
@@ -733,7 +723,7 @@ BEGIN
 END $$;
 
 
--- 9. Saved values
+-- 8. Saved values
 --
 -- No other part depends on this one, and the schema of a release without saved values leaves it intact.
 
@@ -814,21 +804,37 @@ BEGIN
 END $$;
 
 
--- 10. Exclusive locks
+-- 9. The operations that every release has
 --
--- Every release has these five functions. Release a32893e may run its schema after this one, which restores its own
--- versions of them. So the functions above rely only on what those did in that release too.
+-- Release a32893e may run its schema after this one, which restores its own versions of these five functions. So the
+-- functions above rely only on what those did in that release too.
 
--- While the database has the holdfast_acquire of a32893e, no role has needed the functions that came later.
-DO $$ BEGIN
-	PERFORM FROM pg_proc JOIN pg_namespace n ON n.oid = pronamespace
-	WHERE nspname = current_schema() AND proname = 'holdfast_acquire' AND prosrc NOT LIKE '%holdfast_request%';
-	IF FOUND THEN
-		CALL holdfast_copy_rights('holdfast_acquire', '{holdfast_limit, holdfast_without, holdfast_turns, holdfast_fits, holdfast_notify,
-			holdfast_note, holdfast_retire, holdfast_shared_owner, holdfast_permits, holdfast_tally, holdfast_blocker, holdfast_request,
-			holdfast_due, holdfast_renew_permit, holdfast_release_permit, holdfast_save, holdfast_load}');
-		CALL holdfast_copy_rights('holdfast_break', '{holdfast_break_permit}');
+-- The versions of a32893e did without the functions for permits. If they are installed, each role that may call one of them
+-- is granted what that operation needs from now on. Nothing is revoked.
+DO $$
+DECLARE
+	home    oid := (SELECT pronamespace FROM pg_proc WHERE oid = 'holdfast_now()'::regprocedure);
+	missing record;
+BEGIN
+	PERFORM FROM pg_proc WHERE pronamespace = home AND proname = 'holdfast_acquire' AND prosrc NOT LIKE '%holdfast_request%';
+	IF NOT FOUND THEN
+		RETURN;
 	END IF;
+	FOR missing IN
+		SELECT DISTINCT callee.oid::regprocedure AS callee, CASE WHEN grantee = 0 THEN 'PUBLIC' ELSE grantee::regrole::text END AS role
+		FROM (VALUES
+			('acquire', '{request, permits, shared_owner, turns, fits, limit, tally, blocker, notify, note}'::text[]),
+			('called', '{due, permits, turns, fits, limit}'),
+			('renew', '{renew_permit, permits}'),
+			('release', '{release_permit, permits, shared_owner, limit, tally, notify, retire, note, without}'),
+			('break', '{break_permit, release_permit, permits, shared_owner, limit, tally, notify}')) operation(name, needs)
+		JOIN pg_proc caller ON caller.pronamespace = home AND caller.proname = 'holdfast_' || operation.name
+		JOIN pg_proc callee ON callee.pronamespace = home AND callee.proname IN (SELECT 'holdfast_' || unnest(operation.needs)),
+		aclexplode(coalesce(caller.proacl, acldefault('f', caller.proowner)))
+		WHERE callee.proacl IS NOT NULL -- Otherwise it has the default, which is EXECUTE for PUBLIC.
+	LOOP
+		EXECUTE format('GRANT EXECUTE ON FUNCTION %s TO %s', missing.callee, missing.role);
+	END LOOP;
 END $$;
 
 -- Requests an exclusive lease. The arguments and replies are those of holdfast_request. The store looks for that name in
@@ -903,7 +909,8 @@ BEGIN
 	END IF;
 
 	-- Step 2: Extend the lease.
-	-- Exclusion: only its owner extends a lease, which is neither revived nor shortened. Token order: the token never falls.
+	-- Exclusion: only its owner extends a lease, and only if that had not expired when the request arrived. It never shortens.
+	-- Token order: the token never falls.
 	UPDATE holdfast t SET expires = greatest(t.expires, at + ttl), token = greatest(t.token, min_token)
 	WHERE t.name = key AND t.owner = me AND t.expires > at
 	RETURNING t.token, t.line <> '{}' AND holdfast_alive(t.line, '', at) <> '{}' INTO lease_token, has_waiters;
@@ -1003,5 +1010,3 @@ BEGIN
 	-- Step 2: Look for a permit with that token.
 	reply := holdfast_break_permit(key, seen_token);
 END $$;
-
-DROP PROCEDURE holdfast_copy_rights(name, name[]);

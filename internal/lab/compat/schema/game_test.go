@@ -43,7 +43,7 @@ var moves = []struct {
 	{1, (*game).overtake},
 	{9, (*game).renew},
 	{13, (*game).release},
-	{8, (*game).poll},
+	{3, (*game).poll},
 	{3, (*game).breakLease},
 	{3, (*game).save},
 	{1, (*game).load},
@@ -135,7 +135,7 @@ func (g *game) anyStoredTime() int64 {
 	return us
 }
 
-// reachDeadline advances the clock to just before, at or after a time at which the schema's answer changes.
+// reachDeadline advances the clock to just before, at or after a time at which an answer changes, and polls then.
 func (g *game) reachDeadline() {
 	const turn, longTurn, refresh = 300 * millisecond, 2 * second, 1800 * millisecond
 	offset := pick(g, 0, 0, 0, 0, turn, turn, 2*turn, longTurn, longTurn+turn, -refresh)
@@ -143,4 +143,5 @@ func (g *game) reachDeadline() {
 		offset = hour
 	}
 	g.now = max(g.now, g.anyStoredTime()+offset+pick[int64](g, -1, 0, 0, 1))
+	g.poll()
 }

@@ -1,14 +1,12 @@
 package schema_test
 
 import (
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard/pgstore"
@@ -103,19 +101,13 @@ func (p *pair) call(function string, args ...any) string {
 func (p *pair) compare(function, request string) string {
 	p.t.Helper()
 	settings := fmt.Sprintf("SET LOCAL clock.now = %d; SET LOCAL clock.tick = %d; %s", p.now, p.tick, p.settings)
-	want, err := p.released.send(settings, request)
-	if p.skipsDenied && isDenied(err) {
+	want := p.released.send(settings, request)
+	if p.skipsDenied && want.isDenied() {
 		p.denied++
 		return ""
 	}
 	p.history = append(p.history, fmt.Sprintf("%s; %s; -- %s", settings, request, want.Reply))
-	if err != nil {
-		p.t.Fatalf("%s\nrelease %s: %v", p.story(), release, err)
-	}
-	got, err := p.current.send(settings, request)
-	if err != nil {
-		p.t.Fatalf("%s\ntoday's schema: %v", p.story(), err)
-	}
+	got := p.current.send(settings, request)
 	if !reflect.DeepEqual(want, got) {
 		require.Equal(p.t, want, got, p.story())
 	}
@@ -148,12 +140,6 @@ func (p *pair) keepRowsOnOnePage() {
 	for _, s := range p.sides() {
 		s.compact()
 	}
-}
-
-func isDenied(err error) bool {
-	const insufficientPrivilege = "42501"
-	refusal, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && refusal.Code == insufficientPrivilege
 }
 
 func invocation(function string, args ...any) string {

@@ -65,7 +65,7 @@ func (i *installation) useLocks(t *testing.T, when string) {
 	}
 	renew := "SELECT said FROM " + invocation("holdfast_renew", name, waiter, hour, 0)
 	breakLease := "SELECT holdfast_break(name, token) FROM holdfast WHERE name = " + literal(name)
-	for _, step := range [][2]string{
+	i.expect(t, when, []exchange{
 		{acquire(holder), "granted"},
 		{acquire(waiter), "held"},
 		{"SELECT " + invocation("holdfast_release", name, holder, true, 0, ""), "released"},
@@ -76,10 +76,35 @@ func (i *installation) useLocks(t *testing.T, when string) {
 		{breakLease, "broken"},
 		{breakLease, "gone"},
 		{renew, "forced"},
-	} {
-		reply, err := i.app.try(step[0])
-		require.NoError(t, err, "%s\n%s", step[0], when)
-		require.Equal(t, []string{step[1]}, reply, "%s\n%s", step[0], when)
+	})
+}
+
+// usePermits has the program's role go through the functions for permits.
+func (i *installation) usePermits(t *testing.T) {
+	t.Helper()
+	const name = "shared"
+	holder, waiter := ownerNumber(1), ownerNumber(2)
+	acquire := func(owner string) string {
+		return "SELECT said FROM " + invocation("holdfast_request", name, owner, hour, 0, "", "", true, true, 1)
+	}
+	i.expect(t, "after the migration", []exchange{
+		{acquire(holder), "granted"},
+		{acquire(waiter), "held"},
+		{"SELECT said FROM " + invocation("holdfast_renew_permit", name, holder, hour), "renewed"},
+		{"SELECT " + invocation("holdfast_release_permit", name, holder, true), "released"},
+		{acquire(waiter), "granted"},
+		{"SELECT holdfast_break('shared', token) FROM holdfast WHERE name = " + literal(name+"{permit}"+waiter), "broken"},
+	})
+}
+
+type exchange struct{ request, reply string }
+
+func (i *installation) expect(t *testing.T, when string, exchanges []exchange) {
+	t.Helper()
+	for _, e := range exchanges {
+		reply, err := i.app.try(e.request)
+		require.NoError(t, err, "%s\n%s", e.request, when)
+		require.Equal(t, []string{e.reply}, reply, "%s\n%s", e.request, when)
 	}
 }
 
@@ -109,59 +134,97 @@ func statementsOf(migration string) []string {
 	return statements
 }
 
-func TestAMigrationLocksNobodyOut(t *testing.T) {
+// forEachMigration runs test for each policy, with today's schema as psql sends it and as InSchema wraps it.
+func forEachMigration(t *testing.T, commit string, test func(t *testing.T, i *installation, statements []string)) {
+	t.Helper()
 	install := installer(t)
-	inSchema := sqltest.PostgresStore(t, "", pgstore.InSchema("locks")).Schema()
-	migrations := map[string][]string{"statement by statement": statementsOf(pgstore.Schema()), "with InSchema": {inSchema}}
+	migrations := map[string][]string{
+		"statement by statement": statementsOf(pgstore.Schema()),
+		"with InSchema":          {sqltest.PostgresStore(t, "", pgstore.InSchema("locks")).Schema()},
+	}
 	require.Greater(t, len(migrations["statement by statement"]), 30)
-
-	for _, commit := range []string{release, firstRelease} {
-		for policyName, policy := range policies {
-			for way, statements := range migrations {
-				t.Run(commit+"/"+policyName+"/"+way, func(t *testing.T) {
-					i := install(t, commit, policy)
-					usual := i.rights("locks")["holdfast_now"]
-					for _, statement := range statements { // A superuser runs this migration, and not the usual role.
-						i.admin.run(statement)
-						i.useLocks(t, fmt.Sprintf("after: %.1000s", statement))
-					}
-					for function, rights := range i.rights("locks") {
-						assert.Equal(t, usual, rights, function)
-					}
-
-					for _, next := range []string{pgstore.Schema(), schemaOf(t, commit), pgstore.Schema()} {
-						i.admin.run("SET LOCAL ROLE migrator;" + next)
-						i.useLocks(t, "after a further migration")
-					}
-				})
-			}
+	for policyName, policy := range policies {
+		for way, statements := range migrations {
+			t.Run(policyName+"/"+way, func(t *testing.T) { test(t, install(t, commit, policy), statements) })
 		}
 	}
 }
 
-func TestAMigrationChangesNoRightsOnExistingFunctions(t *testing.T) {
+// migrate checks the locks after each statement.
+func (i *installation) migrate(t *testing.T, role string, statements ...string) {
+	t.Helper()
+	for _, statement := range statements {
+		i.admin.run("SET LOCAL ROLE " + role + ";" + statement)
+		i.useLocks(t, fmt.Sprintf("after: %.1000s", statement))
+	}
+}
+
+func TestAMigrationLocksNobodyOut(t *testing.T) {
+	forEachMigration(t, release, func(t *testing.T, i *installation, statements []string) {
+		usual := i.rights("locks")["holdfast_now"]
+		i.migrate(t, "postgres", statements...)
+		i.usePermits(t)
+		for function, rights := range i.rights("locks") {
+			assert.Equal(t, usual, rights, function)
+		}
+		// The usual role can still migrate, although a superuser has created the new functions.
+		i.migrate(t, "migrator", pgstore.Schema(), schemaOf(t, release), schemaOf(t, firstRelease), pgstore.Schema())
+	})
+}
+
+func TestAMigrationFromTheFirstReleaseLocksNobodyOut(t *testing.T) {
+	forEachMigration(t, firstRelease, func(t *testing.T, i *installation, statements []string) {
+		i.migrate(t, "migrator", statements...)
+		i.usePermits(t)
+	})
+}
+
+func TestAMigrationGrantsNoMoreThanIsNeeded(t *testing.T) {
 	const policy = revokeExisting + revokeByDefault + `
 		GRANT EXECUTE ON FUNCTION holdfast_now, holdfast_acquire TO "The App";
 		GRANT EXECUTE ON FUNCTION holdfast_now, holdfast_break TO operator;
 		CREATE FUNCTION holdfast_unlock_all() RETURNS void SECURITY DEFINER LANGUAGE sql AS 'DELETE FROM holdfast'`
 	install := installer(t)
-	for _, commit := range []string{release, firstRelease} {
-		t.Run(commit, func(t *testing.T) {
-			i := install(t, commit, policy)
-			i.admin.run("SET LOCAL search_path = public;" + pgstore.Schema() + "; GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO PUBLIC")
-			before, otherSchema := i.rights("locks"), i.rights("public")
-			i.admin.run("SET LOCAL search_path = locks, public;" + pgstore.Schema())
-
-			after := i.rights("locks")
-			assert.Subset(t, after, before)
-			assert.Equal(t, otherSchema, i.rights("public"))
-			assert.Equal(t, before["holdfast_now"], after["holdfast_entry_owner"])
-			if commit == firstRelease {
-				assert.Equal(t, before["holdfast_acquire"], after["holdfast_request"])
-				assert.Equal(t, before["holdfast_break"], after["holdfast_break_permit"])
-			}
-		})
+	// migrate has a second installation, which is open to all, further along its search_path.
+	migrate := func(t *testing.T, i *installation) (before, after map[string]string) {
+		i.admin.run("SET LOCAL search_path = public;" + pgstore.Schema() + "; GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO PUBLIC")
+		before, otherSchema := i.rights("locks"), i.rights("public")
+		i.admin.run("SET LOCAL search_path = locks, public;" + pgstore.Schema())
+		assert.Equal(t, otherSchema, i.rights("public"))
+		return before, i.rights("locks")
 	}
+
+	t.Run("from "+release, func(t *testing.T) {
+		before, after := migrate(t, install(t, release, policy))
+		assert.Subset(t, after, before)
+		assert.Equal(t, before["holdfast_now"], after["holdfast_entry_owner"])
+	})
+	t.Run("from "+firstRelease, func(t *testing.T) {
+		before, after := migrate(t, install(t, firstRelease, policy))
+		assert.Subset(t, after, before)
+		assert.Contains(t, after["holdfast_request"], "The App")
+		assert.NotContains(t, after["holdfast_request"], "operator")
+		assert.Contains(t, after["holdfast_break_permit"], "operator")
+		assert.NotContains(t, after["holdfast_break_permit"], "The App")
+	})
+	t.Run("after a rollback to "+firstRelease, func(t *testing.T) {
+		i := install(t, release, "REVOKE EXECUTE ON FUNCTION holdfast_save, holdfast_acquire FROM PUBLIC")
+		i.admin.run(schemaOf(t, firstRelease))
+		before, after := migrate(t, i)
+		assert.Subset(t, after, before)
+	})
+}
+
+// psql goes on after an error, so a role that cannot replace the old functions still creates the new ones.
+func TestASuperuserRepairsAMigrationByTheWrongRole(t *testing.T) {
+	i := installer(t)(t, release, policies["revoked from each"])
+	i.admin.run("GRANT CREATE ON SCHEMA locks TO operator")
+	for _, statement := range statementsOf(pgstore.Schema()) {
+		_, _ = i.admin.try("SET LOCAL ROLE operator;" + statement)
+	}
+	i.useLocks(t, "after the mistake")
+	i.migrate(t, "postgres", pgstore.Schema())
+	i.migrate(t, "migrator", pgstore.Schema())
 }
 
 // A member of the owner's role may replace its functions, but can give it new ones only if the owner may create them.

@@ -94,8 +94,8 @@ func TestAFullQueueHasTheSameOutcomeAsInTheRelease(t *testing.T) {
 
 func TestAReadOnlyServerLoadsNothingAsInTheRelease(t *testing.T) {
 	for _, s := range newPair(t).sides() {
-		_, err := s.send("SET TRANSACTION READ ONLY", "SELECT holdfast_load('a')")
-		assert.EqualError(t, err, "ERROR: holdfast loads saved values only from a writable primary (SQLSTATE 25006)")
+		got := s.send("SET TRANSACTION READ ONLY", "SELECT holdfast_load('a')")
+		assert.Equal(t, "ERROR: holdfast loads saved values only from a writable primary (SQLSTATE 25006)", got.Reply)
 	}
 }
 

@@ -63,6 +63,8 @@ type outcome struct {
 	Notified []string
 }
 
+func (o outcome) isDenied() bool { return strings.HasSuffix(o.Reply, "(SQLSTATE 42501)") }
+
 func newSide(t *testing.T, dsn, database string, migrations []string) side {
 	t.Helper()
 	s := side{createDatabase(t, dsn, database), connect(t, dsn, database), connect(t, dsn, database)}
@@ -75,12 +77,13 @@ func newSide(t *testing.T, dsn, database string, migrations []string) side {
 	return s
 }
 
-// send runs a request in a transaction of its own, after the statements in settings.
-func (s side) send(settings, request string) (outcome, error) {
+// send runs a request in a transaction of its own, after the statements in settings. An error is a reply too: both texts
+// fail the late request of an owner that the holdfast_release of a32893e has given two tombstones.
+func (s side) send(settings, request string) outcome {
 	reply, err := s.caller.try("BEGIN; " + settings + "; " + request)
 	if err != nil {
 		s.caller.run("ROLLBACK")
-		return outcome{}, err
+		return outcome{Reply: err.Error()}
 	}
 	o := outcome{
 		Reply:    strings.ReplaceAll(strings.Join(reply, " "), fmt.Sprintf("backend(%d)", s.fenced.conn.PID()), "backend(PID)"),
@@ -91,7 +94,7 @@ func (s side) send(settings, request string) (outcome, error) {
 	s.caller.notified = nil
 	s.caller.run("COMMIT")
 	o.Notified = s.caller.notified
-	return o, nil
+	return o
 }
 
 // hasOutgrownAPage reports whether a sweep could miss rows.
