@@ -12,8 +12,8 @@ import (
 //
 //  1. Each due time of a schedule that was in use is begun, or has an entry that says why it was
 //     not: missed, replaced, paused or unknown. A cursor moves and leaves only in settle, which
-//     writes those entries. handover.go says what is due to the schedules of other deploys.
-//  2. After a lost record a replica writes back only what it has seen; see merge.go. The record
+//     writes those entries. policy_handover.go says what is due to the schedules of other deploys.
+//  2. After a lost record a replica writes back only what it has seen; see policy_merge.go. The record
 //     says up to which time it may be incomplete, and AtMostOnce begins nothing up to that time.
 //  3. A job is healthy only if every schedule in use is being served. Status and a new deploy ask
 //     the same function, record.owed, whether a due time of another schedule is still waiting.
@@ -29,7 +29,7 @@ type policy struct {
 	window time.Duration // So does the newest one that is less than this before from.
 	joined bool          // This replica has seen its schedule as the current one.
 	known  memory
-	starts runs.Starts // what earlier calls of RunDue have begun; see begun.go
+	starts runs.Starts // what earlier calls of RunDue have begun; see policy_begun.go
 }
 
 // decision is what the holder of the lock has to do.

@@ -8,7 +8,7 @@ import (
 )
 
 // This file says what a replica remembers of a record, and how the record that it reads next relates to
-// that. merge.go restores what is missing.
+// that. policy_merge.go restores what is missing.
 
 const lostRecord = "the store lost the job's record"
 
