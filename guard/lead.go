@@ -34,24 +34,26 @@ func Lead(ctx context.Context, n Name, fn func(context.Context) error) error {
 		return err
 	}
 	for {
-		stood, endedBeforeCtx, own := false, false, error(nil)
-		err := do(ctx, n, -1, leading, func(term context.Context) error {
-			own = fn(term)
-			stood, endedBeforeCtx = Holds(term, n), ctx.Err() == nil
-			if ctx.Err() == nil && errors.Is(context.Cause(term), ErrClosed) && !errors.Is(own, ErrClosed) {
-				own = errors.Join(own, ErrClosed) // The leader has not resigned, whatever fn returns.
-			}
-			return own
-		})
-		lost, failed := errors.Is(err, ErrLost), own != nil && !errors.Is(own, ErrLost)
-		switch {
-		case stood && !(failed && lost): // it has resigned; else the release found the lease gone
-			return err
-		case failed && permanent(own), !lost && !isRetryable(err): // another term would end the same way
-			return err
-		case ctx.Err() != nil && !endedBeforeCtx: // If the term ended first, the next pass of the loop returns ctx's cause.
-			return err
+		t := serveTerm(ctx, n, fn)
+		if decideLead(t) != leadStandsAgain {
+			return t.err
 		}
-		pause(ctx, time.Second/4) // MaxWaiters and Backoff may have refused it at once
+		pause(ctx, time.Second/4) // MaxWaiters and Backoff may have refused it at once.
 	}
+}
+
+// serveTerm waits for the lock, calls fn, and returns how the term has ended.
+func serveTerm(ctx context.Context, n Name, fn func(context.Context) error) termFacts {
+	var t termFacts
+	t.err = do(ctx, n, -1, leading, func(term context.Context) error {
+		t.own = fn(term)
+		t.wasLeader, t.endedBeforeCaller = Holds(term, n), ctx.Err() == nil
+		wasShutDown := t.endedBeforeCaller && errors.Is(context.Cause(term), ErrClosed)
+		if wasShutDown && !errors.Is(t.own, ErrClosed) {
+			t.own = errors.Join(t.own, ErrClosed) // The leader has not resigned, whatever fn returns.
+		}
+		return t.own
+	})
+	t.callerLeft = ctx.Err() != nil
+	return t
 }

@@ -2,15 +2,10 @@ package job
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 )
-
-// maxEarly is how long before a due time RunDue assumes that it was called for it.
-const maxEarly = 10 * time.Second
 
 // RunDue does what [Run] would do at this moment, for callers with a scheduler of their own. It returns
 //   - (true, the last error of fn) if fn ran, joined with an error if the outcome was not recorded
@@ -40,138 +35,93 @@ func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.C
 			guard.ReportEnd(ctx, n, guard.ErrHeld) // The store has answered, but nothing was done.
 		}
 	}()
-	r, err := newScheduled(ctx, n, s, fn, opts)
+	r, err := newScheduled(ctx, callerRunDue, n, s, fn, opts)
 	if err != nil {
 		return false, err
 	}
-	if _, err := r.fetch(r.forLooking(ctx)); err != nil {
+	if _, err := r.readUnlocked(ctx); err != nil {
 		return false, err
 	}
-	if r.from, r.window = r.intended(), time.Minute; r.catchUp > 0 {
-		r.window = min(r.catchUp, keepRecord) + 1 // A run may be exactly that late.
+	r.from = r.intendedTime(r.clock.at(r.calledAt), r.calledAt)
+	call := &dueCall{replica: r, target: r.from}
+	err = call.serveTarget(ctx)
+	if err != nil || !r.requireSuccess {
+		return call.ran, err
 	}
-	target := r.from
-	if ran, err = r.runUntil(ctx, target); err != nil || !r.requireSuccess {
-		return ran, err
-	}
-	rec, err := r.finalRecord(ctx)
+	rec, err := call.finalRecord(ctx)
 	if err != nil {
-		return ran, err
+		return call.ran, err
 	}
-	return ran, r.verdict(rec, r.calendar.previous(target))
+	return call.ran, r.verdict(rec, r.calendar.previous(call.target))
+}
+
+// dueCall is the loop of RunDue.
+type dueCall struct {
+	*replica
+	target time.Time // The call serves the due times up to this one.
+
+	ran     bool    // It has called the job's function.
+	runErr  error   // The latest attempt has returned this.
+	settled *record // Nothing is left to do in this record. It is nil until the call has seen one.
+}
+
+// serveTarget checks the job until the due times up to the target are dealt with.
+func (c *dueCall) serveTarget(ctx context.Context) error {
+	pause := max(0, c.target.Sub(c.clock.now()))
+	past := dueHistory{progress: time.Now().Add(pause)}
+	for {
+		if err := sleep(ctx, pause, c.name.ClosedFor(ctx)); err != nil {
+			return joined(c.runErr, err)
+		}
+		res := c.check(ctx, idleUntil{})
+		if res.ran {
+			c.ran, c.runErr = true, res.runErr
+		}
+		f := c.dueFactsOf(ctx, res)
+		var next dueStep
+		next, pause = c.decideDue(f, past)
+
+		switch next {
+		case dueIsSettled:
+			c.settled = &res.record
+			return c.unlessMadeGood(c.runErr, res.record, c.target)
+		case dueIsOvertaken:
+			return c.unlessMadeGood(c.runErr, res.record, c.target)
+		case dueIsLeftToRunner, dueKeepsRunError:
+			return c.runErr
+		case dueFails, dueTimesOut:
+			return joined(c.runErr, res.err)
+		case dueSavesOutcome:
+			saved := c.saveOutcome(ctx)
+			if saved {
+				return c.runErr
+			}
+			return joined(c.runErr, res.err)
+		case dueSleeps, dueAwaitsRun, duePolls:
+			past = past.after(next, pause, f)
+		}
+	}
+}
+
+func (c *dueCall) dueFactsOf(ctx context.Context, res result) dueFacts {
+	return dueFacts{
+		checkFacts:   c.factsOf(ctx, res),
+		target:       c.target,
+		ttl:          c.about.TTL,
+		hasRunError:  c.runErr != nil,
+		isOwnAttempt: c.outbox.completes(res.record),
+		readAt:       c.clock.local,
+		localNow:     time.Now(),
+	}
 }
 
 // finalRecord reads the record once more. If ctx ends before that is done, as it may during a run with
 // guard.RunToCompletion, the record that has settled the call stands in.
-func (r *replica) finalRecord(ctx context.Context) (record, error) {
-	rec, err := r.load(ctx)
-	if callerLeft := err != nil && ctx.Err() != nil; callerLeft && r.settled.Job != nil {
-		return r.settled, nil
+func (c *dueCall) finalRecord(ctx context.Context) (record, error) {
+	rec, err := c.load(ctx)
+	callerLeft := err != nil && ctx.Err() != nil
+	if callerLeft && c.settled != nil {
+		return *c.settled, nil
 	}
 	return rec, err
-}
-
-// intended returns the store's time of the call, or the due time that the caller is a little early for.
-func (r *replica) intended() time.Time {
-	now := r.clock.at(r.since)
-	next := r.calendar.next(now)
-	if next.IsZero() {
-		return now
-	}
-	early, gap := next.Sub(now), earliest(r.calendar.next(next), next.Add(time.Hour)).Sub(next)
-	if early <= min(maxEarly, gap/4) || reached(next, r.since) && early <= min(maxSkew, gap/2) {
-		return next
-	}
-	return now
-}
-
-// runUntil looks until the due times up to target are dealt with.
-func (r *replica) runUntil(ctx context.Context, target time.Time) (ran bool, runErr error) {
-	pause := max(0, target.Sub(r.clock.now()))
-	var watched lease
-	for progress, poll := time.Now().Add(pause), time.Duration(0); ; {
-		if err := sleep(ctx, pause, r.name.ClosedFor(ctx)); err != nil {
-			return ran, joined(runErr, err)
-		}
-		res := r.look(ctx)
-		if res.ran {
-			ran, runErr = true, res.runErr
-		}
-		held, limit := errors.Is(res.err, guard.ErrHeld), patience
-		if held {
-			limit += r.about.TTL
-		}
-		switch {
-		case res.err == nil:
-			var done bool
-			if pause, done = r.remaining(res.record, target); done {
-				r.settled = res.record
-				return ran, r.unlessMadeGood(runErr, res.record, target)
-			}
-			progress, r.idle = time.Now().Add(max(0, pause)), false
-			continue
-		case ctx.Err() != nil && runErr != nil && !res.ran:
-			return ran, runErr
-		case ctx.Err() != nil, incurable(res.err), errors.Is(res.err, errFuture), res.ran && !r.amend(ctx):
-			return ran, joined(runErr, res.err)
-		case res.ran:
-			return true, runErr
-		case held && res.record.running() && !res.record.Last().Manual && !r.requireSuccess && r.alive(res, &watched):
-			return ran, runErr
-		case held && res.record.running() && r.requireSuccess && r.over(res.record, target):
-			return ran, r.unlessMadeGood(runErr, res.record, target)
-		case held && res.record.running():
-			progress = time.Now()
-		case time.Since(progress) >= limit:
-			return ran, joined(runErr, res.err)
-		}
-		poll = r.pollAfter(poll, res)
-		pause = poll
-	}
-}
-
-// lease is another replica's lease as it was first seen.
-type lease struct {
-	token  fence.Token
-	expiry time.Time
-}
-
-// alive reports whether the lease of the run in progress was renewed since this call first saw it.
-// Nothing less is a sign of life, because a killed runner's lease also lasts for a while.
-func (r *replica) alive(res result, watched *lease) bool {
-	held, ok := errors.AsType[*guard.HeldError](res.err)
-	if !ok || held.RetryIn <= 0 || held.Token != res.record.Last().Token || r.unsaved.fits(res.record) {
-		return false
-	}
-	if watched.expiry.IsZero() || watched.token != held.Token {
-		*watched = lease{held.Token, time.Now().Add(held.RetryIn + held.Skew + 2*time.Second)} // etcd rounds to seconds.
-	}
-	return r.clock.local.Add(held.RetryIn).After(watched.expiry)
-}
-
-// remaining says whether RunDue is done after a complete look, or else how long it has to pause.
-func (r *replica) remaining(rec record, target time.Time) (pause time.Duration, done bool) {
-	own, now := rec.cursor(r.calendar.id), r.clock.now()
-	if own == nil {
-		return 0, false
-	}
-	next, retryAt := r.calendar.next(own.After), rec.Job.Open.At
-	if reached(next, target) {
-		return next.Sub(now), false
-	}
-	// An operator may pause the job meanwhile, or make the retry needless.
-	return min(retryAt.Sub(now), maxPoll), rec.paused() || retryAt.IsZero() || reached(next, retryAt) || rec.Job.Open.Due.After(target) && r.requireSuccess
-}
-
-// amend takes the lock again to save an outcome that the lease did not last for. Whatever the name's
-// own limit is, it waits for the release of that lease, which goes on in the background.
-func (r *replica) amend(ctx context.Context) (saved bool) {
-	a, wait := r.unsaved, min(2*time.Second+4*r.trip, patience)
-	// Whatever fails here, the caller reports the error of the first try.
-	_ = doOnRecord(ctx, waitingFor(r.name, wait), func(ctx context.Context) error {
-		rec, err := r.load(ctx)
-		saved = err == nil && a.fits(rec) && r.commit(ctx, a.record, r.unconfirmed) == nil
-		return nil
-	})
-	return saved
 }

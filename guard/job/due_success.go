@@ -40,12 +40,6 @@ func (r *replica) verdict(rec record, due time.Time) error {
 	return fmt.Errorf("%w: %q due at %s is %s: %s", ErrNotSucceeded, r.name, at, entry.State, entry.Error)
 }
 
-// over reports whether the run in progress is of a later due time than those up to target.
-func (r *replica) over(rec record, target time.Time) bool {
-	own := rec.cursor(r.calendar.id)
-	return own != nil && !reached(r.calendar.next(own.After), target) && !rec.Last().Manual && rec.Last().Due.After(target)
-}
-
 // unlessMadeGood drops the error of this call's own attempt if RequireSuccess is met by a later one.
 func (r *replica) unlessMadeGood(runErr error, rec record, target time.Time) error {
 	if r.requireSuccess && rec.succeeded(r.calendar.previous(target)) {

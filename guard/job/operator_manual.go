@@ -16,7 +16,7 @@ import (
 // due meanwhile begins afterwards. Its outcome becomes the job's state, even if the last due time has failed.
 // To run a failed due time again, use [Repeat].
 func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due time.Time) error) error {
-	return runByHand(ctx, n, fn, false, func(_ *replica, d *decision) error {
+	return runByHand(ctx, callerRunNow, n, fn, func(_ *replica, d *decision) error {
 		if d.record.blank && d.record.Format == 0 {
 			d.beginRecord(d.now)
 		}
@@ -38,7 +38,7 @@ func RunNow(ctx context.Context, n guard.Name, fn func(ctx context.Context, due 
 // Once a due time has left the history, Repeat recognizes it only if it belongs to a [Cron] or [Every]
 // schedule that is still in use.
 func Repeat(ctx context.Context, n guard.Name, due time.Time, fn func(ctx context.Context, due time.Time) error) error {
-	return runByHand(ctx, n, fn, true, func(r *replica, d *decision) error {
+	return runByHand(ctx, callerRepeat, n, fn, func(r *replica, d *decision) error {
 		if d.record.blank {
 			return d.record.errNoJob(n)
 		}
@@ -58,21 +58,22 @@ func Repeat(ctx context.Context, n guard.Name, due time.Time, fn func(ctx contex
 }
 
 // runByHand makes the attempt that choose puts into the decision.
-func runByHand(ctx context.Context, n guard.Name, fn func(context.Context, time.Time) error, repeat bool, choose func(*replica, *decision) error) (err error) {
+func runByHand(
+	ctx context.Context, c caller, n guard.Name, fn func(context.Context, time.Time) error, choose func(*replica, *decision) error,
+) (err error) {
 	defer func() { guard.ReportEnd(ctx, n, err) }()
-	r, err := newReplica(ctx, n, fn)
+	r, err := newRunner(ctx, c, n, fn)
 	if err != nil {
 		return err
 	}
 	var res result
 	do := doLocked
-	if repeat {
+	if c == callerRepeat {
 		do = doOnJob
 	}
 	err = do(ctx, n, func(ctx context.Context) error {
 		res = r.hold(ctx, func(rec record, now time.Time) (decision, error) {
 			d := takeOver(rec, now)
-			d.manual, d.repeat = true, repeat
 			err := choose(r, &d)
 			return d, err
 		})
@@ -81,7 +82,11 @@ func runByHand(ctx context.Context, n guard.Name, fn func(context.Context, time.
 	if !res.ran {
 		return notBegun(err)
 	}
-	if res.err == nil || !r.amend(ctx) {
+	if res.err == nil {
+		return err
+	}
+	saved := r.saveOutcome(ctx)
+	if !saved {
 		return err
 	}
 	if lost, ok := errors.AsType[*guard.LostError](err); ok && !errors.Is(res.runErr, guard.ErrLost) {
@@ -151,7 +156,7 @@ func (r record) dueTimesOf(entry runs.Run) (c calendar, ok bool) {
 
 // passed reports whether t is a due time that replicas will not begin for the first time any more.
 func (r record) passed(t time.Time) bool {
-	if open := r.Job.Open; open.Attempts == 0 && open.Due.Equal(t) {
+	if open := r.Job.Open; open.Phase() == runs.NotBegun && open.Due.Equal(t) {
 		return false
 	}
 	entry := r.entryOf(t)

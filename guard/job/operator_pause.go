@@ -61,7 +61,7 @@ func pauseChanged(job *runs.Job) time.Time { return latest(job.Pause.At, job.Res
 // edit changes the record of an existing job under its lock.
 func edit(ctx context.Context, n guard.Name, change func(d *decision, label string)) (err error) {
 	defer func() { guard.ReportEnd(ctx, n, err) }()
-	r, err := newOperator(ctx, n)
+	r, err := newEditor(ctx, n)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func edit(ctx context.Context, n guard.Name, change func(d *decision, label stri
 		}
 		d := takeOver(rec, r.clock.now())
 		change(&d, r.about.Label)
-		return r.commit(ctx, d.record, withGivenUp(d.closed, d.wasOpen, d.record))
+		return r.commit(ctx, d.record, withGivenUp(d.alerts, d.wasOpen, d.record))
 	})
 }
 

@@ -1,14 +1,12 @@
 package job
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-// The decisions of this package keep three invariants.
+// The files policy*.go have the rules of this package. They read no clock and send no request, and they keep three invariants.
 //
 //  1. Each due time of a schedule that was in use is begun, or has an entry that says why it was
 //     not: missed, replaced, paused or unknown. A cursor moves and leaves only in settle, which
@@ -18,18 +16,46 @@ import (
 //  3. A job is healthy only if every schedule in use is being served. Status and a new deploy ask
 //     the same function, record.owed, whether a due time of another schedule is still waiting.
 
-const maxCounted = 10_000 // due times in one entry, a week of a job of every minute
+// caller is the function of this package that a replica serves.
+type caller uint8
+
+const (
+	callerEdit   caller = iota // Pause and Resume change the record, and run nothing.
+	callerRunNow               // RunNow makes one attempt that is of no due time.
+	callerRepeat               // Repeat makes one attempt of a due time that has passed.
+	callerRunDue               // RunDue serves a schedule up to the time of the call.
+	callerRun                  // Run serves a schedule until it is stopped.
+)
+
+// isOperator reports whether the caller has no schedule. An attempt of such a caller is recorded as manual.
+func (c caller) isOperator() bool { return c != callerRun && c != callerRunDue }
 
 // policy is what one replica brings to a decision.
 type policy struct {
 	options
-	calendar calendar
+	caller   caller
+	calendar calendar // It is zero for an operator.
 
-	from   time.Time     // If the schedule is new to the job, due times after this one count.
-	window time.Duration // So does the newest one that is less than this before from.
-	joined bool          // This replica has seen its schedule as the current one.
+	from   time.Time // If the schedule is new to the job, due times after this one count; see also lookBack.
+	joined bool      // This replica has seen its schedule as the current one.
 	known  memory
-	starts runs.Starts // what earlier calls of RunDue have begun; see policy_begun.go
+	starts runs.Starts // Earlier calls of RunDue have begun these; see policy_begun.go.
+}
+
+// isPolled reports whether the schedule is served only when an outside scheduler calls RunDue.
+func (p policy) isPolled() bool { return p.caller == callerRunDue }
+
+// lookBack returns how long before from the newest due time of a new schedule may be, and still count. Run begins with
+// the next due time, but RunDue is called at or after the one that it is meant to run.
+func (p policy) lookBack() time.Duration {
+	switch {
+	case p.caller != callerRunDue:
+		return 0
+	case p.catchUp > 0:
+		return min(p.catchUp, keepRecord) + 1 // A run may be exactly that late.
+	default:
+		return time.Minute
+	}
 }
 
 // decision is what the holder of the lock has to do.
@@ -37,58 +63,50 @@ type decision struct {
 	record  record
 	now     time.Time
 	changed bool       // The record has to be saved.
-	closed  []runs.Run // the bad news that this decision has recorded
-	wasOpen runs.Open  // what was open before it, so that a due time which it gives up is reported
-	run     runs.Open  // the attempt to begin, if Due is set
-	wake    time.Time  // when to decide again if the record stays as it is; zero for never
-
-	manual, repeat bool // The attempt is of RunNow or Repeat, and of Repeat.
+	alerts  []runs.Run // These new entries are reported once the record is saved.
+	wasOpen runs.Open  // This was open before, so that a due time which the decision gives up is reported.
+	run     runs.Open  // This due time gets an attempt; see begins.
+	wake    time.Time  // Decide again at this time if the record stays as it is. It is zero for never.
 }
 
-// decide is a pure function. It assumes that nobody else holds the lock.
-func (p policy) decide(r record, now time.Time) decision {
-	d := takeOver(r, now)
-	p.recall(&d, r)
-	job, active := d.record.Job, !d.record.paused()
-	if p.atMostOnce && job.Open.Attempts > 0 {
-		job.Open, d.changed = runs.Open{}, true
+// begins reports whether an attempt is to begin.
+func (d *decision) begins() bool { return d.run.Phase() != runs.None }
+
+// needsLock reports whether there is anything to do.
+func (d *decision) needsLock() bool { return d.changed || d.begins() }
+
+// decide says what a caller with a schedule has to do. It assumes that nobody else holds the lock.
+//
+// The first case that applies settles the open due time. An attempt that comes before newer due times ends the
+// decision there. Otherwise the schedules are served, and a delayed attempt comes last.
+func (p policy) decide(stored record, now time.Time) decision {
+	d := takeOver(stored, now)
+	p.recall(&d, stored)
+
+	open := d.record.Job.Open
+	switch phase := open.Phase(); {
+	case phase == runs.None:
+
+	// No attempt has begun, according to the record.
+	case phase == runs.NotBegun && p.hasBegun(open.Due):
+		d.dropNotBegun(runs.Unknown, p.calendar.zone)
+	case phase == runs.NotBegun && !p.mayBegin(&d, open.Due):
+		d.dropNotBegun(runs.Missed, p.calendar.zone)
+	case phase == runs.NotBegun:
+		return p.attemptFirst(d)
+
+	// An attempt has begun, and has not succeeded.
+	case p.atMostOnce:
+		d.dropOpen()
+	case d.record.paused(): // It stays open until Resume.
+	case phase == runs.Attempted:
+		return p.attemptFirst(d)
+	case phase == runs.RepeatAt && reached(p.repeatTime(open), now):
+		return p.attemptFirst(d)
 	}
-	switch due, takenBack := d.record.takenBack(); {
-	case takenBack && p.hasBegun(due):
-		d.dropTakenBack(runs.Unknown, p.calendar.zone)
-	case takenBack && !p.mayBegin(&d, due):
-		d.dropTakenBack(runs.Missed, p.calendar.zone)
-	}
-	// The replica that chose the pause may have had another schedule, with a later next due time.
-	if active && (!job.Open.Due.IsZero() && job.Open.At.IsZero() || job.Open.Repeat && reached(earliest(job.Open.At, p.calendar.next(job.Open.Due)), now)) {
-		d.run = job.Open // An interrupted run comes before newer ones.
-		p.announce(&d)
-		return d
-	}
-	inherited := p.join(&d)
-	p.serve(&d, r, inherited)
-	p.inherit(&d, inherited)
-	p.retireOthers(&d)
-	d.wake = earliest(d.wake, p.calendar.next(d.record.cursor(p.calendar.id).After))
-	if active && d.run.Due.IsZero() {
-		if d.wake = earliest(d.wake, job.Open.At); reached(job.Open.At, now) {
-			d.run = job.Open
-		}
-	}
+	p.serveSchedules(&d, stored)
+	d.attemptDelayed()
 	return d
-}
-
-// takenBack returns the due time that is open although no attempt of it has begun.
-func (r record) takenBack() (due time.Time, ok bool) {
-	open := r.Job.Open
-	return open.Due, open.Attempts == 0 && !open.Due.IsZero()
-}
-
-// dropTakenBack records that the due time of takenBack will not begin.
-func (d *decision) dropTakenBack(state runs.State, zone *time.Location) {
-	due := d.record.Job.Open.Due
-	d.record.Job.Open, d.changed = runs.Open{}, true
-	d.leaveOut(calendar{schedule: single(due), zone: zone}, due.Add(-1), due, state)
 }
 
 // takeOver records the end of an attempt whose holder has left without an outcome.
@@ -98,7 +116,7 @@ func takeOver(r record, now time.Time) decision {
 		last := &d.record.Runs[0]
 		*last = abandoned(*last)
 		last.Ended = now
-		d.changed, d.closed = true, []runs.Run{*last}
+		d.changed, d.alerts = true, []runs.Run{*last}
 	}
 	return d
 }
@@ -114,11 +132,55 @@ func abandoned(run runs.Run) runs.Run {
 	return run
 }
 
-// serve settles the due times of this replica's own schedule. stored is the record as it was read.
-func (p policy) serve(d *decision, stored record, inherited []runs.Cursor) {
+// dropOpen gives up the open due time.
+func (d *decision) dropOpen() { d.record.Job.Open, d.changed = runs.Open{}, true }
+
+// dropNotBegun gives up an open due time that has no attempt in the history, and so needs an entry.
+func (d *decision) dropNotBegun(state runs.State, zone *time.Location) {
+	due := d.record.Job.Open.Due
+	d.dropOpen()
+	d.leaveOut(calendar{schedule: single(due), zone: zone}, due.Add(-1), due, state)
+}
+
+// repeatTime returns when the delay of a repeat ends, which is at the next due time at the latest. The replica that
+// chose the delay may have had another schedule, with a later next due time.
+func (p policy) repeatTime(open runs.Open) time.Time {
+	return earliest(open.At, p.calendar.next(open.Due))
+}
+
+// attemptFirst begins the open due time, and leaves all newer ones to the next decision.
+func (p policy) attemptFirst(d decision) decision {
+	d.run = d.record.Job.Open
+	p.announce(&d)
+	return d
+}
+
+// attemptDelayed begins a retry or a repeat whose time has come, unless another attempt begins.
+func (d *decision) attemptDelayed() {
+	open := d.record.Job.Open
+	if !open.Phase().IsDelayed() || d.record.paused() || d.begins() {
+		return
+	}
+	d.wake = earliest(d.wake, open.At)
+	if reached(open.At, d.now) {
+		d.run = open
+	}
+}
+
+// serveSchedules settles the due times that have come under any schedule. stored is the record as it was read.
+func (p policy) serveSchedules(d *decision, stored record) {
+	inherited := p.join(d)
+	p.serveOwn(d, stored, inherited)
+	p.inherit(d, inherited)
+	p.retireOthers(d)
+	d.wake = earliest(d.wake, p.calendar.next(d.record.cursor(p.calendar.id).After))
+}
+
+// serveOwn settles the due times of this replica's own schedule.
+func (p policy) serveOwn(d *decision, stored record, inherited []runs.Cursor) {
 	job, own := d.record.Job, *d.record.cursor(p.calendar.id)
 	p.count(d, own)
-	s := step{id: own.ID, calendar: p.calendar, after: own.After, until: d.now, older: runs.Missed}
+	s := span{id: own.ID, calendar: p.calendar, after: own.After, until: d.now, older: runs.Missed}
 	if p.lost(stored) && !p.known.after.IsZero() {
 		s.after = p.known.after
 	}
@@ -131,120 +193,14 @@ func (p policy) serve(d *decision, stored record, inherited []runs.Cursor) {
 	}
 	// A schedule that takes a due time has proved to be in use, whichever was deployed last.
 	d.promote(own.ID)
-	job.Cursors[0].Polled = p.window > 0
+	job.Cursors[0].Polled = p.isPolled()
 	d.endRetry(job.Cursors[0].After)
 }
 
 // endRetry drops the retry of a failed run if due is a newer due time.
 func (d *decision) endRetry(due time.Time) {
-	if open := &d.record.Job.Open; !open.At.IsZero() && !open.Repeat && due.After(open.Due) {
-		*open = runs.Open{}
-	}
-}
-
-// step says what becomes of the due times of one schedule in (after, until].
-type step struct {
-	id           string
-	calendar     calendar
-	after, until time.Time
-	newest       runs.State // If it is empty, the newest one is begun, or else missed.
-	older        runs.State
-	leave        bool // The cursor leaves the record afterwards.
-}
-
-// settle is the only function that moves or removes a cursor. Each due time that it passes is
-// already covered, is begun by this decision, or gets an entry.
-func (p policy) settle(d *decision, s step) {
-	job, cursor := d.record.Job, d.record.cursor(s.id)
-	p.leaveOutBegun(d, s)
-	newest := s.calendar.newest(s.after, s.until)
-	wanted := s.newest == "" && d.run.Due.IsZero() && newest.After(cursor.After)
-	switch {
-	case d.record.paused():
-		d.leaveOutPaused(s)
-	case wanted && !d.record.covers(newest) && p.mayBegin(d, newest):
-		// The due time stays open until its start is recorded. It replaces the retry of an older one.
-		d.run = runs.Open{Due: newest, Began: d.now}
-		job.Open = d.run
-		d.leaveOut(s.calendar, s.after, newest.Add(-1), s.older)
-	default:
-		d.leaveOutUpTo(s, newest)
-	}
-	after := latest(cursor.After, latest(s.after, newest))
-	// A starting replica also corrects Next, since the rules of the zone may have changed.
-	if next := s.calendar.next(after); after.After(cursor.After) || s.id == p.calendar.id && !p.joined && !next.Equal(cursor.Next) {
-		cursor.After, cursor.Next, d.changed = after, next, true
-	}
-	if s.leave {
-		job.Cursors, d.changed = slices.DeleteFunc(job.Cursors, func(c runs.Cursor) bool { return c.ID == s.id }), true
-	}
-}
-
-// mayBegin reports whether a pause and the options allow a first attempt of due.
-func (p policy) mayBegin(d *decision, due time.Time) bool {
-	tooLate := p.catchUp > 0 && d.now.Sub(due) > p.catchUp
-	inDoubt := p.atMostOnce && !due.After(d.record.Job.Since)
-	return !d.record.paused() && !tooLate && !inDoubt
-}
-
-// leaveOutUpTo records the due times of a step up to newest, which is one of them or zero.
-func (d *decision) leaveOutUpTo(s step, newest time.Time) {
-	if newest.IsZero() {
-		return
-	}
-	state := cmp.Or(s.newest, runs.Missed)
-	if state == s.older {
-		d.leaveOut(s.calendar, s.after, newest, state)
-		return
-	}
-	d.leaveOut(s.calendar, s.after, newest.Add(-1), s.older)
-	d.leaveOut(s.calendar, newest.Add(-1), newest, state)
-}
-
-// leaveOut records the due times in (after, until] that the record does not cover. Those that may
-// have begun under a lost record are unknown rather than missed.
-func (d *decision) leaveOut(c calendar, after, until time.Time, state runs.State) {
-	if since := d.record.Job.Since; state == runs.Missed && after.Before(since) {
-		d.leaveOut(c, after, earliest(until, since), runs.Unknown)
-		after = since
-	}
-	var entry runs.Run
-	due := c.next(latest(after, d.record.Job.Horizon))
-	for i := 0; i < maxCounted && reached(due, until); i, due = i+1, c.next(due) {
-		if !d.record.covers(due) {
-			entry.FirstDue, entry.Due = earliest(entry.FirstDue, due), due
-			entry.Missed++
-		}
-	}
-	if entry.Missed == 0 {
-		return
-	}
-	if reached(due, until) {
-		entry.Due, entry.AtLeast = c.newest(entry.Due, until), true
-	}
-	entry.State, entry.Offset = state, offsetOf(entry.Due, c.zone)
-	if entry.Missed > 2 {
-		entry.Schedule = c.text
-	}
-	d.add(entry)
-}
-
-// add records an entry for due times that were left out.
-func (d *decision) add(entry runs.Run) {
-	entry.Began, entry.Ended, d.changed = d.now, d.now, true
-	last := d.record.Last()
-	inThisPause := last.State == runs.Paused && !last.Due.Before(d.record.Job.Pause.At)
-	if entry.State == runs.Paused && inThisPause && last.Error != uncounted { // A pause must not flush the history.
-		entry.FirstDue, entry.Due = earliest(entry.FirstDue, last.FirstDue), latest(entry.Due, last.Due)
-		entry.Missed, entry.AtLeast = entry.Missed+last.Missed, entry.AtLeast || last.AtLeast
-		entry.Schedule = "" // It may now have the due times of several.
-		d.record.Runs[0] = entry
-		return
-	}
-	if entry.State == runs.Unknown {
-		entry.Error = lostRecord
-	}
-	if d.record.Add(entry); !entry.Excused() {
-		d.closed = append(d.closed, entry)
+	open := d.record.Job.Open
+	if open.Phase() == runs.RetryAt && due.After(open.Due) {
+		d.record.Job.Open = runs.Open{}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
@@ -13,29 +12,7 @@ import (
 // has deleted, and must not bring back the pause or position of a deleted record.
 
 // usesGuardMemory reports whether this replica is a call of RunDue under AtMostOnce.
-func (p policy) usesGuardMemory() bool { return p.atMostOnce && p.window > 0 }
-
-// noteBegun is called just before the job's function.
-func (r *replica) noteBegun(due time.Time) {
-	if r.usesGuardMemory() {
-		runs.BegunOf(r.name).Add(r.about.Name, due)
-	}
-}
-
-// recallBegun is called for each record that is read, since another call may have begun a due time meanwhile.
-func (r *replica) recallBegun() {
-	if r.usesGuardMemory() {
-		r.starts = begunBy(r.name, r.clock.now()).Starts(r.about.Name)
-	}
-}
-
-// begunBy returns the memory of n's Guard, without the due times of n that a wrong clock has begun too
-// early. Forget has to make them due again.
-func begunBy(n guard.Name, now time.Time) *runs.Begun {
-	begun := runs.BegunOf(n)
-	begun.DropAfter(n.String(), now.Add(maxSkew))
-	return begun
-}
+func (p policy) usesGuardMemory() bool { return p.atMostOnce && p.isPolled() }
 
 func (p policy) hasBegun(due time.Time) bool { return slices.ContainsFunc(p.starts.Dues, due.Equal) }
 
@@ -46,9 +23,9 @@ func (p policy) begunBeforeForget(r record, due time.Time) bool {
 	return forgotten && len(r.Job.Cursors) == 0 && p.hasBegun(due)
 }
 
-// leaveOutBegun records the newest due time of a step that the Guard has begun and the record has lost.
+// leaveOutBegun records the newest due time of a span that the Guard has begun and the record has lost.
 // Its outcome is unknown, and so is that of the due times before it.
-func (p policy) leaveOutBegun(d *decision, s step) {
+func (p policy) leaveOutBegun(d *decision, s span) {
 	var newest time.Time
 	for _, due := range p.starts.Dues {
 		inStep := due.After(s.after) && !due.After(s.until) && s.calendar.has(due)

@@ -28,7 +28,7 @@ func (p policy) join(d *decision) (inherited []runs.Cursor) {
 	}
 	if own := d.record.cursor(id); own != nil {
 		// Status must not expect a caller of RunDue to retire another schedule promptly.
-		if p.window > 0 && !own.Polled && len(job.Cursors) > 1 {
+		if p.isPolled() && !own.Polled && len(job.Cursors) > 1 {
 			own.Polled, d.changed = true, true
 		}
 		if deploy {
@@ -41,7 +41,7 @@ func (p policy) join(d *decision) (inherited []runs.Cursor) {
 	job.Cursors, d.changed = slices.Insert(job.Cursors, 0, own), true
 	// OncePer allows a tenth of a period for schedules and clocks that are not exact.
 	if moved && reached(first, d.now) && first.Sub(after) < min(p.calendar.gap(first)/10, d.record.Last().CoolDown) {
-		p.settle(d, step{id: id, calendar: p.calendar, after: after, until: first, newest: runs.Replaced, older: runs.Replaced})
+		p.settle(d, span{id: id, calendar: p.calendar, after: after, until: first, newest: runs.Replaced, older: runs.Replaced})
 	}
 	return inherited
 }
@@ -52,7 +52,7 @@ func (p policy) inherits(d *decision, other runs.Cursor) bool {
 	switch {
 	case waiting.IsZero():
 		return false
-	case p.window == 0 || own == nil:
+	case !p.isPolled() || own == nil:
 		return true
 	}
 	// Each call of RunDue is a starting replica, so callers that take turns have to give each other time. But if
@@ -71,7 +71,7 @@ func (p policy) announce(d *decision) {
 
 func (p policy) newCursor(r record) runs.Cursor {
 	after := p.start(r)
-	return runs.Cursor{ID: p.calendar.id, Text: p.calendar.text, After: after, Next: p.calendar.next(after), Polled: p.window > 0}
+	return runs.Cursor{ID: p.calendar.id, Text: p.calendar.text, After: after, Next: p.calendar.next(after), Polled: p.isPolled()}
 }
 
 // start returns the time after which the due times of a schedule count that the record lacks.
@@ -84,7 +84,7 @@ func (p policy) start(r record) time.Time {
 	}
 	// A caller of RunDue is first seen at or after a due time of its own. If it is late, the
 	// previous schedule may have done that work.
-	recent := p.calendar.newest(p.from.Add(-p.window), p.from)
+	recent := p.calendar.newest(p.from.Add(-p.lookBack()), p.from)
 	if recent.IsZero() || p.from.Sub(recent) >= time.Minute && r.standIn(p.calendar, recent) != nil {
 		return p.from
 	}
@@ -106,17 +106,17 @@ func (d *decision) promote(id string) {
 // have after downtime. Only a run that this schedule begins for about the same time replaces one.
 func (p policy) inherit(d *decision, cursors []runs.Cursor) {
 	for _, c := range cursors {
-		s := step{id: c.ID, calendar: restore(c), after: c.After, until: earliest(p.from, d.now), older: runs.Missed}
-		if newest := s.calendar.newest(s.after, s.until); !d.run.Due.IsZero() && p.calendar.nearest(newest).Equal(d.run.Due) {
+		s := span{id: c.ID, calendar: restore(c), after: c.After, until: earliest(p.from, d.now), older: runs.Missed}
+		if newest := s.calendar.newest(s.after, s.until); d.begins() && p.calendar.nearest(newest).Equal(d.run.Due) {
 			s.newest = runs.Replaced
 		}
 		p.settle(d, s)
 	}
 }
 
-// superseded reports whether an inherited schedule has a newer due time waiting than the step of this
-// replica's own, and the newest one of that step does not stand for it. The newer one is then made up.
-func (p policy) superseded(d *decision, own step, inherited []runs.Cursor) bool {
+// superseded reports whether an inherited schedule has a newer due time waiting than the span of this
+// replica's own, and the newest one of that span does not stand for it. The newer one is then made up.
+func (p policy) superseded(d *decision, own span, inherited []runs.Cursor) bool {
 	return slices.ContainsFunc(inherited, func(c runs.Cursor) bool {
 		due, other := p.calendar.newest(own.after, own.until), restore(c).newest(c.After, earliest(p.from, d.now))
 		return other.After(due) && !d.record.covers(other) && !p.calendar.nearest(other).Equal(due)
@@ -141,7 +141,7 @@ func (p policy) retireOthers(d *decision) {
 		if !gone && c.Next.Add(retireAfter).After(d.now) {
 			continue
 		}
-		s := step{id: c.ID, calendar: restore(c), after: c.After, older: runs.Missed}
+		s := span{id: c.ID, calendar: restore(c), after: c.After, older: runs.Missed}
 		if s.until = d.record.pending(s.calendar, c.After, d.now); !s.until.IsZero() && !d.record.replaces(p.calendar, s.calendar, c.After, s.until) {
 			p.settle(d, s)
 		}

@@ -34,7 +34,7 @@ func (p policy) mergePosition(d *decision) {
 		return
 	}
 	after := p.known.after
-	p.settle(d, step{id: p.calendar.id, calendar: p.calendar, after: after, until: after})
+	p.settle(d, span{id: p.calendar.id, calendar: p.calendar, after: after, until: after})
 	d.endRetry(after)
 	if p.joined {
 		d.promote(p.calendar.id)
@@ -92,7 +92,7 @@ func (m memory) mergeAttempts(d *decision, stored record, c calendar, lost bool)
 	for _, event := range events {
 		d.dropGuesses(stored, event)
 	}
-	incomplete, nothingOpen := lost || len(missing) > 0, d.record.Job.Open.Due.IsZero()
+	incomplete, nothingOpen := lost || len(missing) > 0, d.record.Job.Open.Phase() == runs.None
 	switch {
 	case slices.ContainsFunc(events, stored.openBefore):
 		d.record.Job.Open, d.wasOpen, d.changed = m.job.Open, m.job.Open, true
@@ -129,19 +129,19 @@ func (d *decision) dropGuesses(stored record, run runs.Run) {
 	isGuess := func(other runs.Run) bool { return sameAttempt(other, run) }
 	if earlier := stored.Last(); stored.running() && precedes(earlier, run) {
 		isEarlier := func(other runs.Run) bool { return sameAttempt(other, earlier) }
-		d.closed = slices.DeleteFunc(d.closed, isEarlier)
+		d.alerts = slices.DeleteFunc(d.alerts, isEarlier)
 		if i := slices.IndexFunc(d.record.Runs, isEarlier); i >= 0 {
 			d.record.Runs[i] = d.withLostOutcome(earlier)
 		}
 	}
-	d.record.Runs, d.closed = slices.DeleteFunc(d.record.Runs, isGuess), slices.DeleteFunc(d.closed, isGuess)
+	d.record.Runs, d.alerts = slices.DeleteFunc(d.record.Runs, isGuess), slices.DeleteFunc(d.alerts, isGuess)
 }
 
 // openBefore reports whether r has a due time open whose last attempt is run or precedes it. The replica's
 // memory of what is open is then newer than r.
 func (r record) openBefore(run runs.Run) bool {
 	open := r.Job.Open
-	if open.Due.IsZero() {
+	if open.Phase() == runs.None {
 		return false
 	}
 	attempt := runs.Run{Due: open.Due, Began: open.Began}
@@ -166,7 +166,7 @@ func (m memory) stillOpen(r record, c calendar) bool {
 		counts := !run.Manual || run.State == runs.Succeeded // A failed Repeat uses up no attempt.
 		return run.Attempt > 0 && asRecent && counts
 	}
-	return !open.Due.IsZero() && !slices.ContainsFunc(r.Runs, settles)
+	return open.Phase() != runs.None && !slices.ContainsFunc(r.Runs, settles)
 }
 
 // restore puts a remembered entry behind those that are newer.
@@ -174,7 +174,7 @@ func (d *decision) restore(run runs.Run) {
 	i := d.record.indexFor(run)
 	if run.State == runs.Running {
 		run = d.withLostOutcome(run)
-		d.closed = append(d.closed, run)
+		d.alerts = append(d.alerts, run)
 	}
 	d.record.Insert(i, run)
 	d.changed = true

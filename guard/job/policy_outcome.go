@@ -83,7 +83,7 @@ func (p policy) ended(r record, open runs.Open, o outcome, now time.Time) record
 	case o.verdict == guard.Succeeded && run.Scheduled() && run.Due.Equal(r.Job.Open.Due):
 		r.Job.Open = runs.Open{}
 	case run.Manual, interrupted && (o.stopped || !o.intact): // begun and stopping have decided.
-	case interrupted && !r.Job.Open.Due.IsZero():
+	case interrupted && r.Job.Open.Phase() != runs.None:
 		// Without a pause all attempts could be used up within milliseconds.
 		r.Job.Open.At, r.Job.Open.Repeat = earliest(now.Add(o.pause), p.calendar.next(run.Due)), true
 	case o.err != nil && o.intact:

@@ -20,8 +20,8 @@ func (d *decision) excusedFrom() time.Time {
 	return d.record.Job.Pause.At
 }
 
-// leaveOutPaused records the due times of a step while the job is paused.
-func (d *decision) leaveOutPaused(s step) {
+// leaveOutPaused records the due times of a span while the job is paused.
+func (d *decision) leaveOutPaused(s span) {
 	inside := s.after
 	if before := earliest(s.until, d.excusedFrom().Add(-1)); before.After(s.after) {
 		inside = before
@@ -35,15 +35,15 @@ func (d *decision) settlePause() {
 	if !d.record.paused() {
 		return
 	}
-	if due, ok := d.record.takenBack(); ok {
-		d.dropTakenBack(runs.Missed, d.record.zoneOf(due))
+	if open := d.record.Job.Open; open.Phase() == runs.NotBegun {
+		d.dropNotBegun(runs.Missed, d.record.zoneOf(open.Due))
 	}
 	for _, c := range d.record.Job.Cursors {
 		if !reached(c.Next, d.now) {
 			continue
 		}
 		waited := !d.record.owed(c, d.excusedFrom().Add(-1)).IsZero()
-		s := step{id: c.ID, calendar: restore(c), after: c.After, until: d.now, newest: runs.Replaced, older: runs.Replaced}
+		s := span{id: c.ID, calendar: restore(c), after: c.After, until: d.now, newest: runs.Replaced, older: runs.Replaced}
 		if waited {
 			s.newest, s.older = runs.Missed, runs.Missed
 		}

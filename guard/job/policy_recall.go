@@ -24,29 +24,6 @@ type memory struct {
 	forgottenAt time.Time // the Since of the last record that it saw begin after Forget
 }
 
-// remember keeps the facts that merge may have to restore.
-func (r *replica) remember(rec record) {
-	m := &r.known
-	m.seen, m.entries, m.job = true, rec.lastEntries(), *rec.Job
-	m.job.Cursors, m.unsaved = nil, false
-	if own := rec.cursor(r.calendar.id); own != nil {
-		m.after = own.After
-	}
-	if rec.Job.Forgotten {
-		m.forgottenAt = rec.Job.Since
-	}
-}
-
-// learn remembers a record that this replica is about to change. It ignores one that has lost something,
-// because the replica has to recognize that loss again under the lock.
-func (r *replica) learn(stored record, now time.Time) {
-	merged := decision{record: stored.clone(), now: now}
-	r.merge(&merged, stored)
-	if !stored.blank && !r.lost(stored) && !merged.changed {
-		r.remember(stored)
-	}
-}
-
 // lastEntries returns the last outcome of a schedule, and then the newest run if that is manual or in progress.
 // Such a run says nothing about the due time before it.
 func (r record) lastEntries() (entries []runs.Run) {
@@ -125,9 +102,9 @@ func (p policy) recall(d *decision, stored record) {
 	isNew := stored.blank && !p.lost(stored)
 	switch {
 	case isNew && stored.Format != 0: // OncePer has kept the history.
-	case isNew && (!p.atMostOnce || p.window > 0):
+	case isNew && (!p.atMostOnce || p.isPolled()):
 		// This replica cannot tell a new job from a lost record, and a new job has to run.
-		d.beginRecord(p.from.Add(-p.window))
+		d.beginRecord(p.from.Add(-p.lookBack()))
 	case stored.blank, p.setBack(stored) && !p.known.forgets(stored):
 		d.beginRecord(d.now)
 	}

@@ -1,12 +1,9 @@
 package job
 
 import (
-	"cmp"
-	"context"
 	"slices"
 	"time"
 
-	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
@@ -35,14 +32,6 @@ func parse(name, value string) (record, error) {
 		}
 	}
 	return record{Record: stored, blank: blank}, nil
-}
-
-func (r record) save(ctx context.Context, n guard.Name) error {
-	text, err := r.JSON()
-	if err != nil {
-		return err
-	}
-	return guard.Save(runs.AsKeeper(ctx), n, keepRecord, text)
 }
 
 func (r record) clone() record {
@@ -87,7 +76,7 @@ func (r record) next(now time.Time) time.Time {
 		return time.Time{}
 	}
 	next := r.current().Next
-	if open := r.Job.Open; open.Attempts == 0 { // Its start may have been taken back.
+	if open := r.Job.Open; open.Phase() == runs.NotBegun {
 		next = earliest(next, open.Due)
 	}
 	for _, c := range r.Job.Cursors {
@@ -110,14 +99,3 @@ func (r record) future(now time.Time) time.Time {
 	}
 	return until
 }
-
-// clock follows the store's time from one of its answers.
-type clock struct{ store, local time.Time }
-
-func clockOf(s guard.Saved) clock {
-	now := time.Now()
-	return clock{cmp.Or(s.Time, now), now}
-}
-
-func (c clock) at(local time.Time) time.Time { return c.store.Add(local.Sub(c.local)).UTC() }
-func (c clock) now() time.Time               { return c.at(time.Now()) }

@@ -14,17 +14,6 @@ import (
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-// amendment is a record that could not be saved. It is still right if the replica gets the lock
-// back and finds its own attempt without an outcome.
-type amendment struct {
-	token  fence.Token
-	record record
-}
-
-func (a *amendment) fits(stored record) bool {
-	return a != nil && stored.running() && stored.Last().Token == a.token
-}
-
 // hold is everything that happens under the lock. work is the context that the lock has provided.
 func (r *replica) hold(work context.Context, decide func(record, time.Time) (decision, error)) result {
 	ctx := runs.WithoutOvertime(work)
@@ -33,26 +22,22 @@ func (r *replica) hold(work context.Context, decide func(record, time.Time) (dec
 	if r.about.MaxHold == 0 {
 		overrun.Stop()
 	}
-	rec, err := r.load(ctx)
-	if a := r.unsaved; err == nil && a.fits(rec) {
-		rec, err = a.record, r.commit(ctx, a.record, r.unconfirmed)
-	}
+	rec, _, err := r.loadCompleted(ctx)
 	if err != nil {
 		return result{err: err}
 	}
-	unstored := r.unconfirmed // Under a new lease no earlier save can still arrive.
-	r.unsaved, r.unconfirmed = nil, nil
+	unstored := r.outbox.drain() // Under a new lease no earlier save can still arrive.
 	d, err := decide(rec, r.clock.now())
 	if err != nil {
 		return result{err: err}
 	}
-	d.closed = append(d.closed, writtenBack(unstored, rec, d)...)
-	d.closed = withGivenUp(d.closed, d.wasOpen, d.record)
-	if !d.run.Due.IsZero() {
+	d.alerts = append(d.alerts, writtenBack(unstored, rec, d)...)
+	d.alerts = withGivenUp(d.alerts, d.wasOpen, d.record)
+	if d.begins() {
 		return r.attempt(work, d, overrun.C)
 	}
 	if d.changed {
-		err = r.commit(ctx, d.record, d.closed)
+		err = r.commit(ctx, d.record, d.alerts)
 	}
 	return result{record: d.record, err: err}
 }
@@ -66,9 +51,10 @@ func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.T
 	}
 	o := r.call(ctx, begun, d.run, overrun)
 	ended := r.ended(begun, d.run, o, r.clock.now())
-	news := withGivenUp(ended.Runs[:1], runs.Open{}, ended)
+	events := withGivenUp(ended.Runs[:1], runs.Open{}, ended)
 	if unsaved := r.persist(ctx, ended, nil); unsaved != nil {
-		r.unsaved, r.unconfirmed = &amendment{begun.Last().Token, ended}, news
+		r.outbox.keepRecord(ended, begun.Last().Token)
+		r.outbox.keepEvents(events)
 		r.remember(ended) // If the store has lost the record, this replica alone knows the outcome.
 		r.known.unsaved = true
 		unsaved = fmt.Errorf("job: the outcome of %q is not recorded: %w", r.name, unsaved)
@@ -76,11 +62,11 @@ func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.T
 			unsaved = runs.MarkLockLost(unsaved, r.about.Name)
 		}
 		if o.err != nil && !overran(ctx) { // No other replica can report this error and its stack.
-			guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobBlocked, Err: errors.Join(unsaved, o.err)})
+			r.reportBlocked(ctx, errors.Join(unsaved, o.err))
 		}
 		return result{ran: true, runErr: o.err, err: unsaved}
 	}
-	for _, run := range news {
+	for _, run := range events {
 		r.report(ctx, run, o.err)
 	}
 	return result{ran: true, runErr: o.err, record: ended}
@@ -90,25 +76,25 @@ func (r *replica) attempt(ctx context.Context, d decision, overrun <-chan time.T
 func (r *replica) start(ctx context.Context, d decision) (record, error) {
 	run := runs.Run{
 		State: runs.Running, Token: fence.For(ctx, r.about.Name), Holder: r.about.Label, Began: r.clock.now(),
-		Due: d.run.Due, Attempt: d.run.Attempts + 1, Manual: d.manual, Offset: offsetOf(d.run.Due, r.calendar.zone),
+		Due: d.run.Due, Attempt: d.run.Attempts + 1, Manual: r.caller.isOperator(), Offset: offsetOf(d.run.Due, r.calendar.zone),
 	}
-	if d.repeat {
+	if r.caller == callerRepeat {
 		run.FirstDue = run.Due
 	}
 	begun := r.begun(d.record, d.run, run)
-	if err := cmp.Or(begun.save(ctx, r.name), context.Cause(ctx)); err != nil {
+	if err := cmp.Or(r.save(ctx, begun), context.Cause(ctx)); err != nil {
 		// The start may be stored although the function was not called, so take it back.
-		if d.manual || r.window > 0 { // Unlike Run, these callers have to return.
+		if r.caller != callerRun { // All other callers have to return.
 			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, patience)
+			ctx, cancel = context.WithTimeout(ctx, outageLimit)
 			defer cancel()
 		}
-		if r.persist(ctx, d.record, d.closed) != nil {
-			r.unsaved = &amendment{run.Token, d.record}
+		if r.persist(ctx, d.record, d.alerts) != nil {
+			r.outbox.keepRecord(d.record, run.Token)
 		}
 		return record{}, err
 	}
-	r.committed(ctx, begun, d.closed)
+	r.committed(ctx, begun, d.alerts)
 	r.report(ctx, run, nil)
 	r.noteBegun(run.Due)
 	return begun, nil
@@ -133,18 +119,18 @@ func (r *replica) call(ctx context.Context, noted record, open runs.Open, overru
 		}()
 		err = r.fn(work, due)
 	}()
-	for closed, cancelled := r.name.Closed(), r.caller.Done(); ; {
+	for closed, cancelled := r.name.Closed(), r.callCtx.Done(); ; {
 		select {
 		case o := <-done:
 			return o
 		case <-overrun:
 			noted = overrunning(noted)
-			_ = noted.save(ctx, r.name) // The outcome follows if the lease lasts.
+			_ = r.save(ctx, noted) // The outcome follows if the lease lasts.
 			continue
 		case processes := <-leftover:
 			noted = noted.clone()
 			noted.Runs[0].Leftover = processes
-			_ = noted.save(running, r.name) // Without the note the job is overdue two minutes later.
+			_ = r.save(running, noted) // Without the note the job is overdue two minutes later.
 		case <-closed:
 			closed = nil
 		case <-cancelled:
@@ -152,7 +138,7 @@ func (r *replica) call(ctx context.Context, noted record, open runs.Open, overru
 		}
 		if r.stopped() && !noted.Last().Stopped {
 			noted = r.stopping(noted, open, r.clock.now())
-			_ = noted.save(running, r.name) // Without the note a kill counts against the limit.
+			_ = r.save(running, noted) // Without the note a kill counts against the limit.
 		}
 	}
 }
@@ -161,7 +147,7 @@ func (r *replica) call(ctx context.Context, noted record, open runs.Open, overru
 func (r *replica) judge(ctx context.Context, err error) outcome {
 	o := outcome{
 		verdict: guard.Classify(ctx, err), own: err, err: err,
-		stopped: r.stopped(), intact: ctx.Err() == nil, pause: min(r.about.TTL, patience),
+		stopped: r.stopped(), intact: ctx.Err() == nil, pause: min(r.about.TTL, outageLimit),
 	}
 	endedByItself := err == nil || o.verdict == guard.Failed && o.intact
 	if endedByItself {
@@ -199,8 +185,8 @@ func (r *replica) stopped() bool {
 		return true
 	default:
 	}
-	cause := context.Cause(r.caller)
-	return errors.Is(r.caller.Err(), context.Canceled) && (!errors.Is(cause, guard.ErrLost) || errors.Is(cause, guard.ErrClosed))
+	cause := context.Cause(r.callCtx)
+	return errors.Is(r.callCtx.Err(), context.Canceled) && (!errors.Is(cause, guard.ErrLost) || errors.Is(cause, guard.ErrClosed))
 }
 
 const stackHeading = "\n\nstack:\n"
@@ -222,13 +208,13 @@ func overran(ctx context.Context) bool {
 // persist tries to commit for as long as the lease lasts. Once ctx has ended it makes one more try.
 func (r *replica) persist(ctx context.Context, rec record, closed []runs.Run) error {
 	for {
-		try, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(r.about.TTL, patience))
+		try, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(r.about.TTL, outageLimit))
 		err := r.commit(try, rec, closed)
 		cancel()
 		if err == nil || incurable(err) || ctx.Err() != nil || !guard.Holds(ctx, r.name) {
 			return err
 		}
-		guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobBlocked, Err: err})
+		r.reportBlocked(ctx, err)
 		time.Sleep(minPoll)
 	}
 }

@@ -12,15 +12,15 @@ import (
 // This file tells observers what a replica has recorded. It does so only once that is stored, so that
 // all replicas together count each outcome once.
 
-// givenUp marks the news that an interrupted attempt was the last one. It is never stored.
+// givenUp marks the event that an interrupted attempt was the last one. It is never stored.
 const givenUp = runs.State(guard.JobAbandoned)
 
-// withGivenUp adds to news the due times that after leaves unfinished for good: those of the
-// interruptions in news, and the one that was open before.
-func withGivenUp(news []runs.Run, before runs.Open, after record) []runs.Run {
-	all := slices.Clip(news)
+// withGivenUp adds to events the due times that after leaves unfinished for good: those of the
+// interruptions in events, and the one that was open before.
+func withGivenUp(events []runs.Run, before runs.Open, after record) []runs.Run {
+	all := slices.Clip(events)
 	for _, run := range after.Runs {
-		concerned := run.Due.Equal(before.Due) || slices.Contains(news, run)
+		concerned := run.Due.Equal(before.Due) || slices.Contains(events, run)
 		if concerned && after.gaveUp(run) {
 			run.State = givenUp
 			all = append(all, run)
@@ -44,42 +44,27 @@ func (r record) gaveUp(run runs.Run) bool {
 func writtenBack(unreported []runs.Run, stored record, d decision) []runs.Run {
 	return slices.DeleteFunc(slices.Clone(unreported), func(run runs.Run) bool {
 		known := run.State == runs.Dead && slices.ContainsFunc(stored.Runs, func(s runs.Run) bool { return sameAttempt(s, run) })
-		return known || !slices.Contains(d.record.Runs, run) || slices.Contains(d.closed, run)
+		return known || !slices.Contains(d.record.Runs, run) || slices.Contains(d.alerts, run)
 	})
 }
 
-// commit saves rec and reports its news. After an error the store may have it all the same.
-func (r *replica) commit(ctx context.Context, rec record, news []runs.Run) error {
-	if err := rec.save(ctx, r.name); err != nil {
-		r.unconfirmed = news
-		return err
+// reportChecked tells observers the next due time and the last success.
+func (r *replica) reportChecked(ctx context.Context, rec record) {
+	next := rec.next(r.clock.now())
+	if r.caller.isOperator() && !next.IsZero() {
+		return // An operator does not check again, so its observers would soon see the job as overdue.
 	}
-	r.committed(ctx, rec, news)
-	return nil
+	guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobChecked, Next: next, LastSuccess: rec.Job.LastSuccess})
 }
 
-func (r *replica) committed(ctx context.Context, rec record, news []runs.Run) {
-	r.unconfirmed = nil
-	for _, run := range news {
-		r.report(ctx, run, nil)
-	}
-	r.saw(ctx, rec)
+func (r *replica) reportBlocked(ctx context.Context, err error) {
+	guard.ReportJob(ctx, r.name, guard.JobEvent{Kind: guard.JobBlocked, Err: err})
 }
 
-// confirm reports the news of a failed save that stored turns out to have. No other replica does,
-// since to them it is old. An entry is recognized by the time at which this replica made it. Bad news
-// is also reported if the history no longer reaches back to it, since twice is better than never.
-func (r *replica) confirm(ctx context.Context, stored record) {
-	r.unconfirmed = slices.DeleteFunc(slices.Clone(r.unconfirmed), func(run runs.Run) bool {
-		found := run.State != runs.Succeeded && !run.Due.After(stored.Job.Horizon) || slices.ContainsFunc(stored.Runs, func(s runs.Run) bool {
-			standby := s.Error != run.Error && s.Error == abandoned(s).Error // It can take over at the very same time.
-			return !standby && s.Due.Equal(run.Due) && s.Ended.Equal(run.Ended) && (s.State == run.State || run.State == givenUp && stored.gaveUp(s))
-		})
-		if found {
-			r.report(ctx, run, nil)
-		}
-		return found
-	})
+func (r *replica) reportAll(ctx context.Context, events []runs.Run) {
+	for _, event := range events {
+		r.report(ctx, event, nil)
+	}
 }
 
 func (r *replica) report(ctx context.Context, run runs.Run, err error) {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 // Run calls fn under the lock n at each due time of s. Call it on every replica. due is in the zone
@@ -27,7 +26,7 @@ import (
 // [guard.Log] among them it is logged to slog.Default.
 func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) (err error) {
 	defer func() { guard.ReportEnd(ctx, n, err) }()
-	r, err := newScheduled(ctx, n, s, fn, opts)
+	r, err := newScheduled(ctx, callerRun, n, s, fn, opts)
 	if err != nil {
 		return err
 	}
@@ -35,41 +34,91 @@ func Run(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Cont
 		return invalid("RequireSuccess is for RunDue, since Run does not return after a run; watch job.Status instead")
 	}
 	defer guard.ReportJob(ctx, n, guard.JobEvent{Kind: guard.JobStopped})
-	r.checks = runs.WindowOf(n)
-	w := &watcher{replica: r}
-	var release func()
-	var ran bool // The latest look has called fn.
+	r.joinWindow()
+	w := &watcher{replica: r, stopStandby: r.cancelableStandby()}
+	defer w.stopStandby(nil)
 	r.fn = func(ctx context.Context, due time.Time) error {
-		release() // Any number of jobs may run at once.
-		ran = true
+		w.releasePermit() // Any number of jobs may run at once.
 		return fn(ctx, due)
 	}
-	standby, stop := context.WithCancelCause(r.standby)
-	defer stop(nil)
-	r.standby = standby
-	for ctx.Err() == nil && err == nil && !r.stopped() {
-		release, ran = r.admit(ctx), false
-		// A look grows its stack, which an idle job should not keep.
-		looked := make(chan struct{})
-		var pause time.Duration
-		go func() {
-			defer close(looked)
-			pause, err = w.step(ctx)
-		}()
-		select {
-		case <-looked:
-		case <-n.Closed():
-			stop(guard.ErrClosed)
-			<-looked
-		}
-		release()
-		err = cmp.Or(err, sleep(ctx, pause, n.Closed()))
-	}
+
+	err = w.watch(ctx)
 	err = cmp.Or(context.Cause(ctx), err, guard.ErrClosed)
-	if !ran {
+	if !w.ran {
 		return notBegun(err)
 	}
 	return err
+}
+
+// watcher is the loop of Run.
+type watcher struct {
+	*replica
+	stopStandby   context.CancelCauseFunc
+	releasePermit func() // It is that of the latest check.
+
+	// The latest check has left these behind.
+	ran      bool
+	idle     idleUntil
+	poll     time.Duration // It is zero after a complete check.
+	reportAt time.Time     // The job is then reported as blocked. It is zero if the job is not blocked.
+}
+
+// watch checks the job until the caller has left, the Guard closes or an error is incurable.
+func (w *watcher) watch(ctx context.Context) error {
+	for ctx.Err() == nil && !w.stopped() {
+		pause, err := w.admittedStep(ctx)
+		if err != nil {
+			return err
+		}
+		if err := sleep(ctx, pause, w.name.Closed()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// admittedStep calls step with a permit. It uses a new goroutine, since a check grows a stack that an idle job should
+// not keep.
+func (w *watcher) admittedStep(ctx context.Context) (pause time.Duration, err error) {
+	w.releasePermit = w.admit(ctx)
+	defer w.releasePermit()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		pause, err = w.step(ctx)
+	}()
+	select {
+	case <-done:
+	case <-w.name.Closed():
+		w.stopStandby(guard.ErrClosed)
+		<-done
+	}
+	return pause, err
+}
+
+// step makes one check, and returns the pause before the next.
+func (w *watcher) step(ctx context.Context) (time.Duration, error) {
+	began := time.Now()
+	res := w.check(ctx, w.idle)
+	w.ran, w.idle = res.ran, res.idle
+
+	w.reportAt = reportTime(w.factsOf(ctx, res), began, w.reportAt)
+	if reached(w.reportAt, time.Now()) {
+		w.reportBlocked(ctx, res.err)
+		w.reportAt = time.Now().Add(idleCheck)
+	}
+
+	// The facts are gathered again, since an observer may have taken its time.
+	next, pause := w.decideRun(runFacts{checkFacts: w.factsOf(ctx, res), poll: w.poll, backlog: backlog()})
+	switch next {
+	case runEnds:
+		return 0, res.err
+	case runPolls:
+		w.poll = pause
+	case runSleeps, runYields, runContinues, runRereads:
+		w.poll = 0
+	}
+	return pause, nil
 }
 
 // notBegun returns the error of a call that has ended with err before the job's function. The cause with which a
@@ -79,56 +128,6 @@ func notBegun(err error) error {
 		return fmt.Errorf("%w: %w", guard.ErrClosed, context.Canceled)
 	}
 	return err
-}
-
-// settle is the pause before Run reads the record again, after it has held the lock or was refused.
-// Many jobs are due at the same moment, and these reads would delay those that have not begun.
-const settle = time.Second
-
-// watcher paces the looks of Run.
-type watcher struct {
-	*replica
-	poll     time.Duration
-	reportAt time.Time // when to report that the job is still blocked; zero if it is not
-}
-
-// step takes one look and returns the pause before the next.
-func (w *watcher) step(ctx context.Context) (time.Duration, error) {
-	began := time.Now()
-	res := w.look(ctx)
-	if incurable(res.err) || ctx.Err() != nil {
-		return 0, res.err
-	}
-	switch {
-	case res.err == nil, res.runErr != nil, errors.Is(res.err, guard.ErrHeld) && res.record.running():
-		w.reportAt = time.Time{}
-	case w.reportAt.IsZero() && (res.ran || errors.Is(res.err, errFuture)):
-		w.reportAt = began
-	case w.reportAt.IsZero():
-		w.reportAt = began.Add(patience)
-	}
-	if reached(w.reportAt, time.Now()) {
-		guard.ReportJob(ctx, w.name, guard.JobEvent{Kind: guard.JobBlocked, Err: res.err})
-		w.reportAt = time.Now().Add(idleCheck)
-	}
-	if errors.Is(res.err, guard.ErrHeld) {
-		w.poll = max(w.poll, (settle+backlog())/2) // pollAfter doubles it.
-	}
-	if res.err != nil {
-		w.poll = w.pollAfter(w.poll, res)
-		return w.poll, nil //nolint:nilerr // Waiting can cure this error.
-	}
-	now := w.clock.now()
-	if w.poll = 0; w.idle {
-		return earliest(w.wake, now.Add(idleCheck)).Sub(now), nil
-	}
-	if res.postponed {
-		return earliest(w.calendar.next(now), now.Add(settle+backlog())).Sub(now), nil
-	}
-	if d := w.decide(res.record, now); !d.changed && d.run.Due.IsZero() {
-		return earliest(d.wake, now.Add(settle+backlog())).Sub(now), nil
-	}
-	return 0, nil
 }
 
 // joined is errors.Join that returns a single error as it is.

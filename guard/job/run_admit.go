@@ -11,27 +11,27 @@ import (
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-// If thousands of jobs look at once, their requests time out in the queues of the process or the store, and are
-// sent again. So a look needs a permit, which counts against two limits: maxLooks for the process, and the
+// If thousands of jobs are checked at once, their requests time out in the queues of the process or the store, and are
+// sent again. So a check needs a permit, which counts against two limits: maxChecks for the process, and the
 // [runs.Window] of its Guard, which follows the speed of the store.
 const (
-	maxLooks = 512
+	maxChecks = 512
 
 	// A permit expires, because an unreachable server must not hold up the jobs on another. It is renewed while the
-	// store is congested, since more looks would only overload it.
+	// store is congested, since more checks would only overload it.
 	permitTTL = 500 * time.Millisecond
 )
 
-// These count the looks of the process.
+// These count the checks of the process.
 var (
-	looking atomic.Int64 // They have a permit.
-	waiting atomic.Int64 // They wait for one, at either limit.
-	polling atomic.Int64 // They wait at maxLooks. They poll, because a channel could not be shared between synctest bubbles.
+	checking atomic.Int64 // They have a permit.
+	waiting  atomic.Int64 // They wait for one, at either limit.
+	polling  atomic.Int64 // They wait at maxChecks. They poll, because a channel could not be shared between synctest bubbles.
 )
 
-// backlog estimates how long the looks will take that exceed the limit of the process.
+// backlog estimates how long the checks will take that exceed the limit of the process.
 func backlog() time.Duration {
-	excess := max(looking.Load()+waiting.Load()-maxLooks, 0)
+	excess := max(checking.Load()+waiting.Load()-maxChecks, 0)
 	return min(time.Duration(excess)*400*time.Microsecond, maxPoll)
 }
 
@@ -39,9 +39,9 @@ func backlog() time.Duration {
 func (r *replica) admit(ctx context.Context) (release func()) {
 	waiting.Add(1)
 	defer waiting.Add(-1)
-	p := &permit{window: r.checks, isInWindow: r.enterWindow(ctx)}
-	for looking.Add(1) > maxLooks && ctx.Err() == nil {
-		looking.Add(-1)
+	p := &permit{window: r.window, isInWindow: r.enterWindow(ctx)}
+	for checking.Add(1) > maxChecks && ctx.Err() == nil {
+		checking.Add(-1)
 		// All waiters together poll about 40,000 times a second, however many they are.
 		select {
 		case <-time.After(time.Millisecond + rand.N(time.Duration(polling.Add(1))*50*time.Microsecond)):
@@ -54,19 +54,16 @@ func (r *replica) admit(ctx context.Context) (release func()) {
 }
 
 // enterWindow waits for room in the Guard's window, and reports whether it got that. A window cannot tell a congested
-// store from a bad link, where waiting is of no use. So a look goes past it well before its run could be missed.
+// store from a bad link, where waiting is of no use. So a check goes past it well before its run could be missed.
 func (r *replica) enterWindow(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.timeUntilMissed()/4)
 	defer cancel()
-	return r.checks.Enter(ctx)
+	return r.window.Enter(ctx)
 }
 
 // timeUntilMissed returns for how long a run that is due now may still begin.
 func (r *replica) timeUntilMissed() time.Duration {
 	now, left := r.clock.now(), time.Duration(math.MaxInt64)
-	if r.from.IsZero() { // The store's time is not known yet.
-		now = time.Now()
-	}
 	if next := r.calendar.next(now); !next.IsZero() {
 		left = next.Sub(now)
 	}
@@ -76,7 +73,7 @@ func (r *replica) timeUntilMissed() time.Duration {
 	return left
 }
 
-// permit is counted in looking until it is released.
+// permit is counted in checking until it is released.
 type permit struct {
 	window     *runs.Window
 	isInWindow bool // It is counted in the window too.
@@ -101,7 +98,7 @@ func (p *permit) expireOrRenew() {
 		p.expiry.Reset(permitTTL)
 		return
 	}
-	p.window.Widen() // Otherwise a few looks at a time would meet an outage, and all others would wait behind them.
+	p.window.Widen() // Otherwise a few checks at a time would meet an outage, and all others would wait behind them.
 	p.releaseLocked()
 }
 
@@ -119,12 +116,5 @@ func (p *permit) releaseLocked() {
 	if p.isInWindow {
 		p.window.Leave()
 	}
-	looking.Add(-1)
-}
-
-// noteAnswer passes the time of a read to the Guard's window. Only the reads of Run count, since no other call enters it.
-func (r *replica) noteAnswer(sent time.Time) {
-	if r.checks != nil {
-		r.checks.Answered(time.Since(sent))
-	}
+	checking.Add(-1)
 }

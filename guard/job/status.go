@@ -109,28 +109,6 @@ func Status(ctx context.Context, n guard.Name) (Info, error) {
 	return src.info(saved)
 }
 
-// Forget deletes the record of a job, so that a retired one is not overdue for ever. It waits for a
-// run in progress as [guard.Do] does. A replica that still has the job starts a new record. A saved
-// value that is no record is left alone, with a [guard.ErrInvalid]. On a name that guard.OncePer has used,
-// Forget and [RunNow] also wait for the end of its cool-down.
-func Forget(ctx context.Context, n guard.Name) error {
-	return doOnRecord(ctx, n, func(ctx context.Context) error {
-		saved, err := guard.LoadSaved(ctx, n)
-		if err != nil {
-			return err
-		}
-		if _, err := parse(n.String(), saved.Value); err != nil {
-			return err
-		}
-		if err := guard.Delete(runs.AsKeeper(ctx), n); err != nil {
-			return err
-		}
-		begunBy(n, clockOf(saved).now()).Forget(n.String())
-		guard.ReportJob(ctx, n, guard.JobEvent{Kind: guard.JobStopped})
-		return nil
-	})
-}
-
 // source reads one job, through a Guard or directly from a store.
 type source struct {
 	name string
@@ -172,7 +150,7 @@ func summarize(name string, r record, now time.Time) Info {
 		Name: name, Schedule: r.current().Text, Next: r.next(now), RetryAt: r.Job.Open.At, PausedBy: r.Job.Pause.By, PausedAt: r.Job.Pause.At,
 		LastSuccess: r.Job.LastSuccess, Runs: make([]Attempt, 0, len(r.Runs)), Time: now,
 	}
-	if open := r.Job.Open; open.Attempts > 0 && open.At.IsZero() && !r.running() { // The first replica that looks repeats it.
+	if r.Job.Open.Phase() == runs.Attempted && !r.running() { // The first replica that checks the job repeats it.
 		info.RetryAt = cmp.Or(r.Last().Ended, now)
 	}
 	for _, run := range r.Runs {

@@ -51,3 +51,34 @@ type Open struct {
 	Stops  int  `json:"stops,omitempty"`  // Of those, the orderly stops and manual repeats, which count against no limit.
 	Repeat bool `json:"repeat,omitempty"` // At ends the pause after an interruption, and is no retry of a failure.
 }
+
+// Phase says how far an open due time has come. It is derived from the fields of [Open], and is not stored.
+type Phase uint8
+
+// The phases of an open due time.
+const (
+	None      Phase = iota // No due time is open.
+	NotBegun               // A replica has chosen it, but the start of its first attempt is not recorded, or was taken back.
+	Attempted              // An attempt is in progress, or was interrupted and is to be repeated at once.
+	RepeatAt               // A call inside the attempt has interrupted it, and it is repeated at [Open.At].
+	RetryAt                // The attempt has failed, and is retried at [Open.At] unless a newer due time comes first.
+)
+
+// Phase returns the phase of o.
+func (o Open) Phase() Phase {
+	switch {
+	case o.Due.IsZero():
+		return None
+	case o.Attempts == 0:
+		return NotBegun
+	case o.At.IsZero():
+		return Attempted
+	case o.Repeat:
+		return RepeatAt
+	default:
+		return RetryAt
+	}
+}
+
+// IsDelayed reports whether the next attempt waits until [Open.At].
+func (p Phase) IsDelayed() bool { return p == RepeatAt || p == RetryAt }

@@ -1,0 +1,51 @@
+package guard
+
+import "errors"
+
+// This file decides whether Lead returns after a term. It sends nothing and changes nothing.
+
+// termFacts says how a term has ended, or the wait for one.
+type termFacts struct {
+	err        error // The call for the lock has returned this. It includes own.
+	callerLeft bool  // The context of Lead had ended by then.
+
+	// These are of the moment when the function returned, and are zero if it was not called.
+	own               error // The function has returned this. After a Shutdown it includes ErrClosed.
+	wasLeader         bool  // The lease was held, as far as this process knew.
+	endedBeforeCaller bool  // The context of Lead had not ended.
+}
+
+// isLost reports whether the lease was lost. The release may have been the first to show that.
+func (t termFacts) isLost() bool { return errors.Is(t.err, ErrLost) }
+
+// hasFailed reports whether the function has returned another error than a lost lease.
+func (t termFacts) hasFailed() bool { return t.own != nil && !errors.Is(t.own, ErrLost) }
+
+// leadStep is what follows a term. All steps but leadStandsAgain end Lead with the term's error.
+type leadStep uint8
+
+const (
+	leadResigns      leadStep = iota // The function has returned while it was the leader.
+	leadFailsForGood                 // Another term, or another wait, would end in the same way.
+	leadIsCancelled                  // The caller has left during the term or the wait.
+	leadStandsAgain                  // Lead waits for another term.
+)
+
+// decideLead says what follows a term. The first row that applies decides.
+func decideLead(t termFacts) leadStep {
+	failedByLoss := t.hasFailed() && t.isLost() // The lost lease is taken for the reason of the failure.
+	switch {
+	case t.wasLeader && !failedByLoss:
+		return leadResigns
+	case t.hasFailed() && permanent(t.own):
+		return leadFailsForGood
+	case !t.isLost() && !isRetryable(t.err):
+		return leadFailsForGood
+	case t.endedBeforeCaller: // If the caller has left since, the next wait returns its cause.
+		return leadStandsAgain
+	case t.callerLeft:
+		return leadIsCancelled
+	default:
+		return leadStandsAgain
+	}
+}
