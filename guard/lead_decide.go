@@ -39,12 +39,10 @@ func decideLead(t termFacts) leadStep {
 		return leadResigns
 	case t.hasFailed() && permanent(t.own):
 		return leadFailsForGood
+	case t.callerLeft && !t.endedBeforeCaller: // If the term has ended first, the next wait returns the caller's cause.
+		return leadIsCancelled
 	case !t.isLost() && !isRetryable(t.err):
 		return leadFailsForGood
-	case t.endedBeforeCaller: // If the caller has left since, the next wait returns its cause.
-		return leadStandsAgain
-	case t.callerLeft:
-		return leadIsCancelled
 	default:
 		return leadStandsAgain
 	}
