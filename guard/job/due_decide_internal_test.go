@@ -30,7 +30,7 @@ func ownAttempt(f *dueFacts)  { f.isOwnAttempt = true }
 
 func target(d time.Duration) func(*dueFacts) { return func(f *dueFacts) { f.target = noon(d) } }
 
-// dueRow is a case of decideDue. The call has begun at noon, and has seen the lease of runToken with 10 s left.
+// dueRow is a case of decideDue. The call has begun at noon, has polled once, and has seen the lease of runToken with 10 s left.
 type dueRow struct {
 	name           string
 	facts          dueFacts
@@ -66,13 +66,13 @@ func rowsOfRunsInProgress(t *testing.T) []dueRow {
 	}
 	renewed, ofAnother := running(10*time.Second+1), running(time.Minute, func(r *record) { r.Runs[0].Token++ })
 	awaits := func(name string, f dueFacts, requireSuccess bool) dueRow {
-		return dueRow{name: name, facts: f, requireSuccess: requireSuccess, next: dueAwaitsRun, pause: minPoll}
+		return dueRow{name: name, facts: f, requireSuccess: requireSuccess, next: dueAwaitsRun, pause: 2 * minPoll}
 	}
 	return []dueRow{
 		{name: "a renewed lease", facts: dueAfter(0, renewed), next: dueIsLeftToRunner},
 		{name: "the caller has left during a run", facts: dueAfter(0, renewed, callerLeft), next: dueFails},
 		awaits("a lease that was not renewed", dueAfter(0, running(10*time.Second)), false),
-		awaits("a lease without a known end, for long", dueAfter(10*time.Minute, running(0)), false),
+		{name: "a lease without a known end, for long", facts: dueAfter(10*time.Minute, running(0)), next: dueAwaitsRun, pause: minPoll},
 		awaits("the lease of another holder", dueAfter(0, ofAnother), false),
 		awaits("a manual run", dueAfter(0, running(time.Minute, manualRun)), false),
 		awaits("the call's own lease", dueAfter(0, renewed, ownAttempt), false),
@@ -80,9 +80,9 @@ func rowsOfRunsInProgress(t *testing.T) []dueRow {
 		{name: "a run of a later due time", facts: dueAfter(0, renewed, target(-1)), requireSuccess: true, next: dueIsOvertaken},
 		awaits("a run of a later due time may be dead", dueAfter(0, running(time.Second), target(-1)), false),
 		awaits("success needs the outcome", dueAfter(0, renewed), true),
-		awaits("a manual run overtakes nothing", dueAfter(0, running(0, manualRun), target(-1)), true),
-		awaits("a run overtakes no unrecorded schedule", dueAfter(0, running(0, withoutCursor), target(-1)), true),
-		awaits("a run overtakes no waiting due time", dueAfter(0, running(0, func(r *record) { r.Job.Cursors[0].After = noon(-2 * time.Hour) }), target(-1)), true),
+		awaits("a manual run overtakes nothing", dueAfter(0, running(time.Second, manualRun), target(-1)), true),
+		awaits("a run overtakes no unrecorded schedule", dueAfter(0, running(time.Second, withoutCursor), target(-1)), true),
+		awaits("a run overtakes no waiting due time", dueAfter(0, running(time.Second, func(r *record) { r.Job.Cursors[0].After = noon(-2 * time.Hour) }), target(-1)), true),
 	}
 }
 
@@ -98,16 +98,16 @@ func rowsOfErrors(t *testing.T) []dueRow {
 		{name: "an incurable error", facts: dueAfter(0, result{err: guard.ErrUnsupported}, hasRunError), next: dueFails},
 		{name: "a record from the future", facts: dueAfter(0, result{err: errFuture}), next: dueFails},
 		{name: "an unsaved outcome", facts: dueAfter(time.Hour, unsaved), next: dueSavesOutcome},
-		{name: "unreachable", facts: dueAfter(outageLimit-1, unreachable), next: duePolls, pause: minPoll},
+		{name: "unreachable", facts: dueAfter(outageLimit-1, unreachable), next: duePolls, pause: 2 * minPoll},
 		{name: "unreachable for too long", facts: dueAfter(outageLimit, unreachable), next: dueTimesOut},
-		{name: "held without a run", facts: dueAfter(outageLimit+dueTTL-1, held), next: duePolls, pause: minPoll},
+		{name: "held without a run", facts: dueAfter(outageLimit+dueTTL-1, held), next: duePolls, pause: 2 * minPoll},
 		{name: "held without a run for too long", facts: dueAfter(outageLimit+dueTTL, held), next: dueTimesOut},
 	}
 }
 
 func TestEachCheckOfRunDueGetsItsDecision(t *testing.T) {
 	t.Parallel()
-	past := dueHistory{progress: noon(0), watched: watchedLease{token: runToken, expiry: noon(10 * time.Second)}}
+	past := dueHistory{progress: noon(0), poll: minPoll, watched: watchedLease{token: runToken, expiry: noon(10 * time.Second)}}
 	reached := map[dueStep]bool{}
 	for _, rows := range [][]dueRow{rowsOfCompleteChecks(t), rowsOfRunsInProgress(t), rowsOfErrors(t)} {
 		for _, row := range rows {

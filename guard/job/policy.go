@@ -155,10 +155,10 @@ func (p policy) attemptFirst(d decision) decision {
 	return d
 }
 
-// attemptDelayed begins a retry or a repeat whose time has come, unless another attempt begins.
+// attemptDelayed begins a retry or a repeat whose time has come. A newer due time that begins has replaced it by now.
 func (d *decision) attemptDelayed() {
 	open := d.record.Job.Open
-	if !open.Phase().IsDelayed() || d.record.paused() || d.begins() {
+	if !open.Phase().IsDelayed() || d.record.paused() {
 		return
 	}
 	d.wake = earliest(d.wake, open.At)

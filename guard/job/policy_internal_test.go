@@ -48,6 +48,7 @@ func TestEachPhaseOfAnOpenDueTimeGetsItsDecision(t *testing.T) {
 		{name: "a repeat that has come", stored: dead(repeatAt(early)), now: early, begins: noon(0), open: runs.RepeatAt},
 		{name: "a repeat comes before a newer due time", stored: dead(repeatAt(2 * time.Hour)), now: late, begins: noon(0), open: runs.RepeatAt},
 		{name: "a repeat, at most once", stored: dead(repeatAt(early)), options: atMostOnce, now: early, wake: noon(time.Hour)},
+		{name: "a repeat outlasts a paused due time", stored: dead(repeatAt(early), pausedSinceNoon), now: late, open: runs.RepeatAt, wake: noon(2 * time.Hour)},
 		{name: "a repeat in a pause", stored: dead(repeatAt(early), pausedSinceNoon), now: early, open: runs.RepeatAt, wake: noon(time.Hour)},
 
 		{name: "a retry to come", stored: failed(retryAt(early + 1)), now: early, open: runs.RetryAt, wake: noon(early + 1)},
@@ -94,5 +95,13 @@ func TestOnlyRunDueBeginsADueTimeFromBeforeTheJobWasNew(t *testing.T) {
 		assert.Equal(t, row.begins, d.begins(), row.name)
 		assert.Equal(t, row.caller == callerRunDue, d.record.current().Polled, row.name)
 		assert.Empty(t, d.alerts, row.name)
+	}
+}
+
+func TestAJobWithoutAnOpenDueTimeNeedsNoLockBeforeTheNextOne(t *testing.T) {
+	t.Parallel()
+	for _, options := range [][]Option{nil, {AtMostOnce()}} {
+		d := hourly(t, callerRun, options...).decide(servedRecord(t, runs.Succeeded), noon(time.Hour-1))
+		assert.False(t, d.needsLock())
 	}
 }

@@ -46,4 +46,4 @@ GO
 sed -i -E 's/(outageLimit *= 30 \* time.Second)/\1 + 7/' guard/engine.go
 sed -i -E 's/(WithTimeout\(ctx, (patience|outageLimit))\)/\1 - 3)/' guard/job/*.go
 
-go test -C internal/lab -trimpath -vet=off -tags jobtrace ${COVER:+-coverpkg "$COVER"} -c -o "$binary" ./compat/jobtrace
+go test -C internal/lab ${RACE:+-race} -trimpath -vet=off -tags jobtrace ${COVER:+-coverpkg "$COVER"} -c -o "$binary" ./compat/jobtrace

@@ -38,6 +38,7 @@ type world struct {
 	guardOptions  []guard.Option
 	ownClocks     bool
 	slowObservers bool
+	deafStore     bool // It waits for an answer although the context has ended.
 
 	savesUntilTrap atomic.Int64
 	takenBack      atomic.Pointer[string] // the last record whose open due time had not begun
@@ -106,9 +107,9 @@ func play(t *testing.T, seed uint64) string {
 	ctx, end := context.WithCancel(t.Context())
 	dice := rand.New(rand.NewPCG(seed, 1))
 	w := &world{
-		t: t, ctx: ctx, seed: seed, dice: dice, period: pick(dice, 40*time.Second, 2*time.Minute, 4*time.Minute, 12*time.Minute),
+		t: t, ctx: ctx, seed: seed, dice: dice, period: pick(dice, 3*time.Second, 40*time.Second, 2*time.Minute, 4*time.Minute, 12*time.Minute),
 		ownClocks: dice.IntN(3) == 0, slowObservers: dice.IntN(5) == 0, leaseSkew: pick(dice, 0, 0, 3*time.Second),
-		polled: pick(dice, 0, 0, 2, 4, 4), leads: seed%10 == 9,
+		polled: pick(dice, 0, 0, 2, 4, 4), leads: seed%10 == 9, deafStore: dice.IntN(3) == 0,
 	}
 	w.store.Store(memstore.New())
 	w.guardOptions = []guard.Option{guard.TTL(pick(dice, 9*time.Second, 30*time.Second, 30*time.Second, 90*time.Second) + about(dice, time.Second).Truncate(time.Millisecond))}
@@ -182,7 +183,7 @@ func (w *world) newProcess(kind string, main func(ctx context.Context, p *proces
 	ctx, cancel := context.WithCancel(context.WithValue(w.ctx, callerKey{}, p.id))
 	p.cancel = cancel
 	if w.dice.IntN(12) == 0 {
-		p.breakFor(w.anyFault(), about(w.dice, w.period))
+		p.breakFor(w.anyFault(), about(w.dice, max(w.period, 2*time.Minute)))
 	}
 	w.spawn(func() {
 		main(ctx, p)
@@ -353,7 +354,7 @@ func (w *world) operate(verb string, call func(ctx context.Context, p *process) 
 
 func (w *world) oncePer() {
 	w.operate("OncePer", func(ctx context.Context, p *process) error {
-		_, err := guard.OncePer(ctx, p.name, 3*w.period, func(context.Context) error { return nil })
+		_, err := guard.OncePer(ctx, p.name, 3*w.period, func(ctx context.Context) error { return sleep(ctx, 3*time.Second+11) })
 		return err
 	})
 }

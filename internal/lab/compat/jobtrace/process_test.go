@@ -123,6 +123,9 @@ func send[T any](ctx context.Context, p *process, verb, args string, request fun
 	if verb == "save" && p.w.trapSave(p, dice) {
 		return none, guard.ErrUnavailable
 	}
+	if p.w.deafStore {
+		ctx = context.WithoutCancel(ctx)
+	}
 	if err := sleep(ctx, delay()); err != nil {
 		return none, err
 	}
@@ -148,6 +151,11 @@ func (p *process) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error)
 
 func (p *process) Release(ctx context.Context, l guard.Lease) error {
 	_, err := send(ctx, p, "release", fmt.Sprint(l.Token, l.Rest), func(s *memstore.Store) (any, error) {
+		if dice := p.dice("late"); fault(p.fault.Load()) == noSaves && l.Token != 0 && dice.IntN(2) == 0 {
+			// The release is lost, and an old renewal arrives late.
+			time.AfterFunc(about(dice, 8*time.Second), func() { s.Renew(context.Background(), l) })
+			return nil, nil
+		}
 		return nil, s.Release(context.Background(), l)
 	})
 	return err

@@ -3,8 +3,6 @@ package firewall_test
 import (
 	"go/ast"
 	"go/types"
-	"maps"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,13 +28,8 @@ func partOf(file string) string {
 }
 
 func TestEachFileOfHTTPGuardBeginsWithItsSubject(t *testing.T) {
-	prefixes := map[string]bool{}
-	for _, path := range sourcesOf(t, httpguardDir) {
-		prefix, _, _ := strings.Cut(strings.TrimSuffix(filepath.Base(path), ".go"), "_")
-		prefixes[prefix] = true
-	}
 	subjects := strings.Fields("deprecated doc error idempotent key request response route token track")
-	assert.Equal(t, subjects, slices.Sorted(maps.Keys(prefixes)))
+	assert.Equal(t, subjects, prefixesOf(t, httpguardDir))
 }
 
 func TestAFieldOfTheResponseWriterIsAssignedByItsPart(t *testing.T) {

@@ -132,7 +132,7 @@ func TestAFieldOfTheEngineIsAssignedByItsOwner(t *testing.T) {
 }
 
 func TestEachTestFileOfGuardIsNamedAfterASourceFile(t *testing.T) {
-	for _, dir := range []string{"guard", "guard/redisstore", "guard/redisstore/internal/lane", httpguardDir} {
+	for _, dir := range []string{"guard", "guard/redisstore", "guard/redisstore/internal/lane", httpguardDir, jobDir} {
 		t.Run(dir, func(t *testing.T) {
 			prefixes := []string{"example_", "export_", "helper_"}
 			for _, path := range sourcesOf(t, dir) {
@@ -216,6 +216,17 @@ func sourcesOf(t *testing.T, dir string) []string {
 	paths, err := filepath.Glob(filepath.Join(root, dir, "*.go"))
 	require.NoError(t, err)
 	return slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") })
+}
+
+// prefixesOf returns the sorted first words of the names of a directory's source files.
+func prefixesOf(t *testing.T, dir string) []string {
+	t.Helper()
+	prefixes := map[string]bool{}
+	for _, path := range sourcesOf(t, dir) {
+		prefix, _, _ := strings.Cut(strings.TrimSuffix(filepath.Base(path), ".go"), "_")
+		prefixes[prefix] = true
+	}
+	return slices.Sorted(maps.Keys(prefixes))
 }
 
 // checkPackage type-checks the package in dir against the compiled packages that it imports.
