@@ -23,6 +23,35 @@ type outcome struct {
 	pause   time.Duration // That call's trouble is given this long to pass.
 }
 
+// ending says how an attempt has ended.
+type ending uint8
+
+const (
+	endedInSuccess   ending = iota
+	endedInFailure          // The function has failed by itself.
+	endedAtMaxHold          // The job's own MaxHold has ended it, which is a failure without a retry.
+	endedByStop             // An orderly stop has interrupted it.
+	endedByContext          // A lost lock or a deadline has interrupted it.
+	endedByInnerCall        // A call inside it has interrupted it, such as one to an unreachable store.
+)
+
+func (o outcome) ending() ending {
+	switch {
+	case o.verdict == guard.Succeeded:
+		return endedInSuccess
+	case o.verdict == guard.Failed && o.intact:
+		return endedInFailure
+	case o.verdict == guard.Failed:
+		return endedAtMaxHold
+	case o.stopped:
+		return endedByStop
+	case o.intact:
+		return endedByInnerCall
+	default:
+		return endedByContext
+	}
+}
+
 // begun returns r with the start of an attempt. It stores whether an interruption is to be
 // repeated, since the next holder may have other options.
 func (p policy) begun(r record, open runs.Open, run runs.Run) record {
@@ -70,26 +99,28 @@ func overrunning(r record) record {
 
 // ended returns r, which is the result of begun, with the outcome of its last attempt.
 func (p policy) ended(r record, open runs.Open, o outcome, now time.Time) record {
-	interrupted := o.verdict == guard.Interrupted
-	if r = r.clone(); interrupted && o.stopped {
+	r = r.clone()
+	end := o.ending()
+	if end == endedByStop {
 		r = p.stopping(r, open, now)
 	}
-	run := &r.Runs[0]
+	run, pending := &r.Runs[0], &r.Job.Open
 	run.State, run.Ended, run.Error = runs.StateOf(o.verdict), now, errorText(o.err)
-	if o.verdict == guard.Succeeded {
+	if end == endedInSuccess {
 		r.Job.LastSuccess = now
 	}
+	isOfOpenDueTime := run.Scheduled() && run.Due.Equal(pending.Due)
 	switch {
-	case o.verdict == guard.Succeeded && run.Scheduled() && run.Due.Equal(r.Job.Open.Due):
-		r.Job.Open = runs.Open{}
-	case run.Manual, interrupted && (o.stopped || !o.intact): // begun and stopping have decided.
-	case interrupted && r.Job.Open.Phase() != runs.None:
+	case end == endedInSuccess && isOfOpenDueTime:
+		*pending = runs.Open{}
+	case run.Manual, end == endedByStop, end == endedByContext: // begun and stopping have decided.
+	case end == endedByInnerCall && pending.Phase() != runs.None:
 		// Without a pause all attempts could be used up within milliseconds.
-		r.Job.Open.At, r.Job.Open.Repeat = earliest(now.Add(o.pause), p.calendar.next(run.Due)), true
-	case o.err != nil && o.intact:
-		r.Job.Open = p.retried(open, *run, o.own, now)
-	default: // It has succeeded, or reached its own MaxHold.
-		r.Job.Open = runs.Open{}
+		pending.At, pending.Repeat = earliest(now.Add(o.pause), p.calendar.next(run.Due)), true
+	case end == endedByInnerCall, end == endedInFailure: // Retry also takes over at the limit of interruptions.
+		*pending = p.retried(open, *run, o.own, now)
+	default:
+		*pending = runs.Open{}
 	}
 	return r
 }

@@ -149,8 +149,7 @@ func (r *replica) judge(ctx context.Context, err error) outcome {
 		verdict: guard.Classify(ctx, err), own: err, err: err,
 		stopped: r.stopped(), intact: ctx.Err() == nil, pause: min(r.about.TTL, outageLimit),
 	}
-	endedByItself := err == nil || o.verdict == guard.Failed && o.intact
-	if endedByItself {
+	if end := o.ending(); end == endedInSuccess || end == endedInFailure {
 		return o
 	}
 	if cause := guard.Cause(ctx); cause != nil && !errors.Is(err, cause) {

@@ -129,6 +129,9 @@ func play(t *testing.T, seed uint64) string {
 		w.start()
 		time.Sleep(about(dice, time.Second))
 	}
+	if w.startsInOutage() {
+		time.Sleep(10 * time.Minute)
+	}
 	for range 30 {
 		w.wait()
 		w.incident()
@@ -140,6 +143,8 @@ func play(t *testing.T, seed uint64) string {
 	time.Sleep(time.Hour)
 	return text
 }
+
+func (w *world) startsInOutage() bool { return w.seed%20 == 7 }
 
 func (w *world) snapshot() string {
 	w.mu.Lock()
@@ -182,6 +187,9 @@ func (w *world) newProcess(kind string, main func(ctx context.Context, p *proces
 	p.name = p.locks.Name("report")
 	ctx, cancel := context.WithCancel(context.WithValue(w.ctx, callerKey{}, p.id))
 	p.cancel = cancel
+	if w.startsInOutage() && w.count <= 3 {
+		p.breakFor(refusing, 9*time.Minute+about(w.dice, time.Minute))
+	}
 	if w.dice.IntN(12) == 0 {
 		p.breakFor(w.anyFault(), about(w.dice, max(w.period, 2*time.Minute)))
 	}
