@@ -25,9 +25,9 @@ func (t termFacts) hasFailed() bool { return t.own != nil && !errors.Is(t.own, E
 type leadStep uint8
 
 const (
-	leadResigns      leadStep = iota // The function has returned while it was the leader.
+	leadEndsAsLeader leadStep = iota // The function has returned with the lease held: by itself, cancelled, or at a Shutdown.
 	leadFailsForGood                 // Another term, or another wait, would end in the same way.
-	leadIsCancelled                  // The caller has left during the term or the wait.
+	leadIsCancelled                  // The caller has left during the wait, or during a term that was lost.
 	leadStandsAgain                  // Lead waits for another term.
 )
 
@@ -36,7 +36,7 @@ func decideLead(t termFacts) leadStep {
 	failedByLoss := t.hasFailed() && t.isLost() // The lost lease is taken for the reason of the failure.
 	switch {
 	case t.wasLeader && !failedByLoss:
-		return leadResigns
+		return leadEndsAsLeader
 	case t.hasFailed() && permanent(t.own):
 		return leadFailsForGood
 	case t.callerLeft && !t.endedBeforeCaller: // If the term has ended first, the next wait returns the caller's cause.

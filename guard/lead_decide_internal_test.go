@@ -18,10 +18,12 @@ func TestEachEndOfATermGetsItsDecision(t *testing.T) {
 		term termFacts
 		next leadStep
 	}{
-		{"it returns nil", termFacts{wasLeader: true, endedBeforeCaller: true}, leadResigns},
-		{"it fails", termFacts{err: errOwn, own: errOwn, wasLeader: true, endedBeforeCaller: true}, leadResigns},
-		{"it returns nil, and the release finds a loss", termFacts{err: ErrLost, wasLeader: true}, leadResigns},
-		{"it returns the loss of another lock", termFacts{err: ErrLost, own: ErrLost, wasLeader: true}, leadResigns},
+		{"it returns nil", termFacts{wasLeader: true, endedBeforeCaller: true}, leadEndsAsLeader},
+		{"it fails", termFacts{err: errOwn, own: errOwn, wasLeader: true, endedBeforeCaller: true}, leadEndsAsLeader},
+		{"it returns nil, and the release finds a loss", termFacts{err: ErrLost, wasLeader: true}, leadEndsAsLeader},
+		{"it returns the loss of another lock", termFacts{err: ErrLost, own: ErrLost, wasLeader: true}, leadEndsAsLeader},
+		{"it is cancelled", termFacts{err: context.Canceled, own: context.Canceled, wasLeader: true, callerLeft: true}, leadEndsAsLeader},
+		{"it is shut down", termFacts{err: ErrClosed, own: ErrClosed, wasLeader: true, endedBeforeCaller: true}, leadEndsAsLeader},
 		{"it fails, and the release finds a loss", termFacts{err: ownAndLost, own: errOwn, wasLeader: true}, leadStandsAgain},
 
 		{"it fails for good after a loss", termFacts{err: invalidAndLost, own: ErrInvalid}, leadFailsForGood},

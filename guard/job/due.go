@@ -68,7 +68,7 @@ type dueCall struct {
 // serveTarget checks the job until the due times up to the target are dealt with.
 func (c *dueCall) serveTarget(ctx context.Context) error {
 	pause := max(0, c.target.Sub(c.clock.now()))
-	past := dueHistory{progress: time.Now().Add(pause)}
+	past := dueWait{progress: time.Now().Add(pause)}
 	for {
 		if err := sleep(ctx, pause, c.name.ClosedFor(ctx)); err != nil {
 			return joined(c.runErr, err)

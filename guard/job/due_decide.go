@@ -44,8 +44,8 @@ type dueFacts struct {
 	readAt, localNow time.Time
 }
 
-// dueHistory is what the earlier checks of a call have left behind.
-type dueHistory struct {
+// dueWait is the state of a call's wait, which one check passes to the next.
+type dueWait struct {
 	progress time.Time     // The wait for the store or the lock counts from this local time.
 	poll     time.Duration // This was the pause after the latest incomplete check.
 	watched  watchedLease
@@ -65,13 +65,13 @@ const (
 	dueSavesOutcome                  // An outcome is not saved, and gets one more try.
 
 	// Another check follows.
-	dueSleeps    // It is for a due time or a retry that has to be made.
+	dueSleeps    // This call still has to run a due time or a retry, and waits for its time.
 	dueAwaitsRun // The wait for a run in progress has no limit.
 	duePolls     // The store or the lock is unavailable.
 )
 
 // decideDue returns the next step, and the pause if another check follows. The first row that applies decides.
-func (p policy) decideDue(f dueFacts, past dueHistory) (dueStep, time.Duration) {
+func (p policy) decideDue(f dueFacts, past dueWait) (dueStep, time.Duration) {
 	switch {
 	case f.err == nil:
 		return p.decideComplete(f)
@@ -112,7 +112,7 @@ func (p policy) decideComplete(f dueFacts) (dueStep, time.Duration) {
 }
 
 // decideHeldByRun has the rows for a check that has found a run in progress.
-func (p policy) decideHeldByRun(f dueFacts, past dueHistory) (dueStep, time.Duration) {
+func (p policy) decideHeldByRun(f dueFacts, past dueWait) (dueStep, time.Duration) {
 	switch {
 	case p.requireSuccess && p.isOvertaken(f.record, f.target):
 		return dueIsOvertaken, 0
@@ -140,17 +140,17 @@ func (f dueFacts) waitLimit() time.Duration {
 	return outageLimit
 }
 
-// after returns the history for the check that follows a step.
-func (h dueHistory) after(step dueStep, pause time.Duration, f dueFacts) dueHistory {
+// after returns the state for the check that follows a step.
+func (w dueWait) after(step dueStep, pause time.Duration, f dueFacts) dueWait {
 	if step == dueSleeps {
-		h.progress = f.localNow.Add(max(0, pause))
-		return h
+		w.progress = f.localNow.Add(max(0, pause))
+		return w
 	}
-	h.poll = pause
+	w.poll = pause
 	if step == dueAwaitsRun {
-		h.progress, h.watched = f.localNow, h.watched.after(f)
+		w.progress, w.watched = f.localNow, w.watched.after(f)
 	}
-	return h
+	return w
 }
 
 // watchedLease is the lease of another replica's run, as it was first seen. Only a renewal is a sign of life, because

@@ -107,7 +107,7 @@ func rowsOfErrors(t *testing.T) []dueRow {
 
 func TestEachCheckOfRunDueGetsItsDecision(t *testing.T) {
 	t.Parallel()
-	past := dueHistory{progress: noon(0), poll: minPoll, watched: watchedLease{token: runToken, expiry: noon(10 * time.Second)}}
+	past := dueWait{progress: noon(0), poll: minPoll, watched: watchedLease{token: runToken, expiry: noon(10 * time.Second)}}
 	reached := map[dueStep]bool{}
 	for _, rows := range [][]dueRow{rowsOfCompleteChecks(t), rowsOfRunsInProgress(t), rowsOfErrors(t)} {
 		for _, row := range rows {
@@ -134,16 +134,16 @@ func TestEachStepOfRunDueLeavesItsHistory(t *testing.T) {
 		step    dueStep
 		pause   time.Duration
 		watched watchedLease
-		want    dueHistory
+		want    dueWait
 	}{
-		{name: "a sleep is progress", step: dueSleeps, pause: time.Minute, want: dueHistory{progress: noon(2 * time.Minute), poll: minPoll}},
-		{name: "an overdue check", step: dueSleeps, pause: -time.Minute, want: dueHistory{progress: noon(time.Minute), poll: minPoll}},
-		{name: "a poll is no progress", step: duePolls, pause: time.Second, want: dueHistory{progress: noon(0), poll: time.Second}},
-		{name: "the first lease", step: dueAwaitsRun, want: dueHistory{progress: noon(time.Minute), watched: firstSeen}},
-		{name: "the same lease", step: dueAwaitsRun, watched: same, want: dueHistory{progress: noon(time.Minute), watched: same}},
-		{name: "a new lease", step: dueAwaitsRun, watched: other, want: dueHistory{progress: noon(time.Minute), watched: firstSeen}},
+		{name: "a sleep is progress", step: dueSleeps, pause: time.Minute, want: dueWait{progress: noon(2 * time.Minute), poll: minPoll}},
+		{name: "an overdue check", step: dueSleeps, pause: -time.Minute, want: dueWait{progress: noon(time.Minute), poll: minPoll}},
+		{name: "a poll is no progress", step: duePolls, pause: time.Second, want: dueWait{progress: noon(0), poll: time.Second}},
+		{name: "the first lease", step: dueAwaitsRun, want: dueWait{progress: noon(time.Minute), watched: firstSeen}},
+		{name: "the same lease", step: dueAwaitsRun, watched: same, want: dueWait{progress: noon(time.Minute), watched: same}},
+		{name: "a new lease", step: dueAwaitsRun, watched: other, want: dueWait{progress: noon(time.Minute), watched: firstSeen}},
 	} {
-		past := dueHistory{progress: noon(0), poll: minPoll, watched: row.watched}
+		past := dueWait{progress: noon(0), poll: minPoll, watched: row.watched}
 		assert.Equal(t, row.want, past.after(row.step, row.pause, f), row.name)
 	}
 }

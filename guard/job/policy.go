@@ -34,7 +34,7 @@ func (c caller) isOperator() bool { return c != callerRun && c != callerRunDue }
 type policy struct {
 	options
 	caller   caller
-	calendar calendar // It is zero for an operator.
+	calendar calendar // For an operator it has no schedule.
 
 	from   time.Time // If the schedule is new to the job, due times after this one count; see also lookBack.
 	joined bool      // This replica has seen its schedule as the current one.

@@ -28,8 +28,8 @@ func (p policy) begunBeforeForget(r record, due time.Time) bool {
 func (p policy) leaveOutBegun(d *decision, s span) {
 	var newest time.Time
 	for _, due := range p.starts.Dues {
-		inStep := due.After(s.after) && !due.After(s.until) && s.calendar.has(due)
-		if inStep && !d.record.covers(due) {
+		inSpan := due.After(s.after) && !due.After(s.until) && s.calendar.has(due)
+		if inSpan && !d.record.covers(due) {
 			newest = latest(newest, due)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 const (
 	maxCursors   = 8             // schedules side by side
 	retireAfter  = time.Minute   // A schedule whose due time nobody takes for this long has no replica left.
-	retirePolled = 2 * time.Hour // The callers of RunDue may look only now and then.
+	retirePolled = 2 * time.Hour // An outside scheduler may call RunDue long after a due time.
 )
 
 // join makes sure that the record has this replica's schedule. A starting replica whose schedule is

@@ -29,7 +29,7 @@ type ending uint8
 const (
 	endedInSuccess   ending = iota
 	endedInFailure          // The function has failed by itself.
-	endedAtMaxHold          // The job's own MaxHold has ended it, which is a failure without a retry.
+	endedAtMaxHold          // It has failed with an ended context, as at the job's own MaxHold, and gets no retry.
 	endedByStop             // An orderly stop has interrupted it.
 	endedByContext          // A lost lock or a deadline has interrupted it.
 	endedByInnerCall        // A call inside it has interrupted it, such as one to an unreachable store.

@@ -64,8 +64,8 @@ func (a *access) read(ctx context.Context) (guard.Saved, error) {
 	return saved, nil
 }
 
-// readUnlocked is read for a check. Until a read has succeeded, the observers know no due time that could become
-// overdue, so they get each failure as a failed call.
+// readUnlocked reads the record at the start of a check. Until a read has succeeded, the observers know no due time
+// that could become overdue, so they get each failure as a failed call.
 func (a *access) readUnlocked(ctx context.Context) (guard.Saved, error) {
 	if !a.hasRead {
 		ctx = scope.WithObservedFailures(ctx)

@@ -205,10 +205,10 @@ func overran(ctx context.Context) bool {
 }
 
 // persist tries to commit for as long as the lease lasts. Once ctx has ended it makes one more try.
-func (r *replica) persist(ctx context.Context, rec record, closed []runs.Run) error {
+func (r *replica) persist(ctx context.Context, rec record, events []runs.Run) error {
 	for {
 		try, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(r.about.TTL, outageLimit))
-		err := r.commit(try, rec, closed)
+		err := r.commit(try, rec, events)
 		cancel()
 		if err == nil || incurable(err) || ctx.Err() != nil || !guard.Holds(ctx, r.name) {
 			return err

@@ -7,8 +7,8 @@ import (
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-// This file keeps up what the policy knows beyond the record: the replica's memory (policy_recall.go), and that of its
-// Guard (policy_begun.go).
+// This file updates the two memories that the policy uses when a record is lost: that of the replica
+// (policy_recall.go), and that of its Guard (policy_begun.go).
 
 // remember keeps the facts that merge may have to restore.
 func (r *replica) remember(rec record) {

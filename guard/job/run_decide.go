@@ -32,8 +32,8 @@ const (
 	runPolls                    // The check was incomplete, and is repeated after growing pauses.
 	runSleeps                   // There is nothing to do for now.
 	runYields                   // The check was postponed in favour of other jobs.
-	runContinues                // The lock was held, and there is more to do.
-	runRereads                  // The lock was held, and nothing is left to do. The next check finds the job idle.
+	runContinues                // This replica has held the lock, and there is more to do.
+	runRereads                  // This replica has held the lock, and nothing is left to do. The next check finds the job idle.
 )
 
 // decideRun returns the next step, and the pause before the next check. The first row that applies decides.
@@ -71,7 +71,7 @@ func reportTime(f checkFacts, began, previous time.Time) time.Time {
 		return time.Time{}
 	case !previous.IsZero():
 		return previous
-	case f.ran, errors.Is(f.err, errFuture): // An unsaved outcome or a wrong clock is no passing trouble.
+	case f.ran, errors.Is(f.err, errFuture): // An unsaved outcome or a wrong clock is reported at once.
 		return began
 	default:
 		return began.Add(outageLimit)

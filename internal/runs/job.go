@@ -57,11 +57,11 @@ type Phase uint8
 
 // The phases of an open due time.
 const (
-	None      Phase = iota // No due time is open.
+	None      Phase = iota // No due time is open, though the last attempt that one was allowed may be in progress.
 	NotBegun               // A replica has chosen it, but the start of its first attempt is not recorded, or was taken back.
 	Attempted              // An attempt is in progress, or was interrupted and is to be repeated at once.
 	RepeatAt               // A call inside the attempt has interrupted it, and it is repeated at [Open.At].
-	RetryAt                // The attempt has failed, and is retried at [Open.At] unless a newer due time comes first.
+	RetryAt                // The option Retry grants another attempt at [Open.At], unless a newer due time comes first.
 )
 
 // Phase returns the phase of o.
