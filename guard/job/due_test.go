@@ -81,8 +81,8 @@ func TestRunDueDoesNotSkipSilently(t *testing.T) {
 		require.NoError(t, err)
 		m := f.member()
 		_, err = job.RunDue(t.Context(), m.name, hourly, succeed)
+		require.NoError(t, lock.Release()) // This comes first, since the cleanup after a failure would wait for it.
 		require.ErrorIs(t, err, guard.ErrHeld)
-		require.NoError(t, lock.Release())
 		m.cut.Store(true)
 		_, err = job.RunDue(t.Context(), m.name, hourly, succeed)
 		require.ErrorIs(t, err, guard.ErrUnavailable)
