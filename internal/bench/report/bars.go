@@ -103,7 +103,9 @@ func (b bar) than(over series) bar {
 
 // otherBars are the goals that the comparison with other libraries does not show.
 func otherBars() []bar {
-	return slices.Concat(w1Bars(), w3Bars(), w4Bars(), w5Bars(), w6Bars(), w7Bars(), w8Bars(), w9Bars(), w10Bars(), w12Bars(), w13Bars(), w14Bars())
+	return slices.Concat(
+		w1Bars(), w3Bars(), w4Bars(), w5Bars(), w6Bars(), w7Bars(), w8Bars(), w9Bars(), w10Bars(), w12Bars(), w13Bars(), w14Bars(), w15Bars(),
+	)
 }
 
 // w1Bars count round trips, which are a property of the protocol and do not depend on the machine.
@@ -296,6 +298,19 @@ func overloaded(name string, times int, least float64) bar {
 func w14Bars() []bar {
 	const name = "W14 minimum: a lock at"
 	return []bar{overloaded(name, 2, 0.95), overloaded(name, 5, 0.95), overloaded(name, 10, 0.95)}
+}
+
+// w15Bars limit what RunToCompletion adds to a locked route.
+func w15Bars() []bar {
+	goal := func(callers, metric string, most float64) bar {
+		s := series{"w15", work.LockedRoute + ", " + callers, "holdfast-complete", metric}
+		return atMost("W15 RunToCompletion: "+callers+", "+metric+", × holdfast without it", s, most).than(by(s, "holdfast"))
+	}
+	return []bar{
+		goal("1 caller"+far, "round trips", 1),
+		goal("4 callers", "client CPU µs", 1.05),
+		goal("40 callers", "client CPU µs", 1.05),
+	}
 }
 
 // ofThisRun returns those of the bars whose workload was run.

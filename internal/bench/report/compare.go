@@ -23,6 +23,7 @@ var compared = []table{
 	{workload: "w3", columns: []string{"acquisitions/s", "commands/acq"}},
 	{workload: "w4", columns: []string{"acquisitions/s", "crossings/s", "hand-over p50 µs", "commands/acq"}},
 	{workload: "w5", columns: []string{"client CPU %", "server CPU %", "heap B/lease", "acquired in s"}},
+	{workload: "w7", columns: []string{"pairs/s", "p50 µs"}},
 	{workload: "w9", columns: []string{"µs/lock", "commands/lock"}},
 	{workload: "w11", columns: []string{"acquisitions/s", "statements/acq"}},
 	{workload: "w12", columns: []string{"p50 ms", "p99 ms", "pairs/s"}},

@@ -78,6 +78,28 @@ func TestALoadHasOneGoalThatEndsAtItsBound(t *testing.T) {
 	}
 }
 
+func TestRunToCompletionIsJudgedAgainstTheSameRouteWithoutIt(t *testing.T) {
+	for _, tc := range []struct {
+		shape, metric        string
+		without, met, missed float64
+	}{
+		{"a locked route, 1 caller, round trip 2ms", "round trips", 2, 2, 3},
+		{"a locked route, 4 callers", "client CPU µs", 100, 105, 106},
+		{"a locked route, 40 callers", "client CPU µs", 100, 105, 106},
+	} {
+		result := func(contestant string, v float64) work.Result {
+			return work.Result{Workload: "w15", Shape: tc.shape, Contestant: contestant, Metrics: work.Metrics{tc.metric: v}}
+		}
+		for want, v := range map[string]float64{"met": tc.met, "missed": tc.missed} {
+			results := []work.Result{result("holdfast", tc.without), result("holdfast-complete", v)}
+			got := verdicts(&report.Page{Current: true, Results: results})
+			if len(got) != 1 || !strings.HasPrefix(got[0], want) {
+				t.Errorf("%s, %s at %v: got %q, want one %s", tc.shape, tc.metric, v, got, want)
+			}
+		}
+	}
+}
+
 func TestOnlyGoalsWithoutRedisAreJudgedOnAnotherRedis(t *testing.T) {
 	page := &report.Page{Redis: "Redis 7.0.15", Results: load{"w2", "4 goroutines", "pairs/s", "redislock"}.results(2)}
 	for _, c := range []string{"holdfast-mysql", "mysql-row"} {

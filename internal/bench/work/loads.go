@@ -109,8 +109,8 @@ func overloadedLock() Workload {
 // The two shapes that the main README quotes include every library in its table.
 func wholeRequests() Workload {
 	var (
-		libraries = []string{"bare", "redislock", "redsync", "redsync-rueidis", "rueidislock", "rueidislock-1key", "holdfast"}
-		locks     = []string{"bare", "redislock", "holdfast"}
+		locks     = []string{"bare", "redislock", "holdfast", "holdfast-complete"}
+		libraries = append([]string{"redsync", "redsync-rueidis", "rueidislock", "rueidislock-1key"}, locks...)
 		keys      = []string{"bare", "setnx", "holdfast"}
 	)
 	return Workload{"w15", W15, Load{Reps: 9, Dur: 200 * ms, Shapes: []Shape{
@@ -210,6 +210,7 @@ func Turns() []Workload {
 			{Processes: 4, Goroutines: 1, Hold: ms}, {Processes: 4, Goroutines: 8, Hold: ms},
 		}}},
 		{"w5", W5, Load{Reps: 2, Dur: time.Second, Shapes: []Shape{{Leases: 10_000, Reps: 10}, stalled}}},
+		{"w7", W7, Load{Reps: 21, Dur: 300 * ms, Shapes: elsewhere}},
 		{"w9", W9, Load{Reps: 20, Dur: 50 * ms, Shapes: []Shape{
 			{Use: again}, {Use: inTurn}, {Use: takeOver}, {Use: fresh, RTT: 2 * ms}, far64, far1000,
 		}}},

@@ -2,6 +2,7 @@ package work
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -76,6 +77,25 @@ func TestEachRequestHasANewNameAndASampledSpanOfItsMiddleware(t *testing.T) {
 				t.Errorf("the spans have the names %q, want %d different ones", names, requests)
 			}
 		})
+	}
+}
+
+// If the option did not reach the route, its cost would be measured as nothing.
+func TestOnlyTheRouteWithRunToCompletionOutlastsItsClient(t *testing.T) {
+	for name, want := range map[string]error{"holdfast": context.Canceled, "holdfast-complete": nil} {
+		ctx, hangUp := context.WithCancel(t.Context())
+		got := errors.New("the handler did not run")
+		handler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			hangUp()
+			got = r.Context().Err()
+		})
+		route := contest.LockRoute(siteOnRedis(t, contestant(t, name), LockedRoute).Session, contest.Env{}, handler)
+		request := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", nil)
+		request.SetPathValue(contest.OrderWildcard, "1")
+		route.ServeHTTP(httptest.NewRecorder(), request)
+		if !errors.Is(got, want) {
+			t.Errorf("%s: the handler's context has the error %v, want %v", name, got, want)
+		}
 	}
 }
 
