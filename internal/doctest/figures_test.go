@@ -70,6 +70,7 @@ func (r speedRow) cells(t *testing.T, page string, others []string) []string {
 }
 
 func TestTheReadmeQuotesTheBenchmark(t *testing.T) {
+	enterRoot(t)
 	const (
 		arrivals = "70 arrivals a second on 4 replicas, one name, held 5ms, round trip 2ms,"
 		loop     = "8 goroutines on 8 replicas, one name, held 5ms, round trip 2ms,"
@@ -138,6 +139,7 @@ func best(figures []string, unit string) string {
 }
 
 func TestPerformanceQuotesWhatALockCosts(t *testing.T) {
+	enterRoot(t)
 	pages := readPages(t)
 	sources := []struct{ workload, shape, contestant, column string }{
 		{"W1", "1 goroutine,", "holdfast", "µs/pair"},
@@ -161,6 +163,7 @@ func TestPerformanceQuotesWhatALockCosts(t *testing.T) {
 
 // The results for the newest Redis alone would flatter holdfast, so the test reads the columns of all versions.
 func TestPerformanceQuotesTheWorstRateOfFreeLocksOnAnyRedis(t *testing.T) {
+	enterRoot(t)
 	pages := readPages(t)
 	comparison := tableAfter(t, pages["docs/results/benchmark.md"], "## Comparison")
 	var ratios []float64

@@ -49,6 +49,7 @@ func anchors(text string) (all []string) {
 }
 
 func TestLinksLeadToFilesAndHeadings(t *testing.T) {
+	enterRoot(t)
 	pages := readPages(t)
 	for page, text := range pages {
 		prose := inlineCode.ReplaceAllString(codeBlock.ReplaceAllString(text, ""), "")
@@ -70,6 +71,7 @@ func TestLinksLeadToFilesAndHeadings(t *testing.T) {
 }
 
 func TestReadmeLinksToEveryPageOfTheManual(t *testing.T) {
+	enterRoot(t)
 	pages := readPages(t)
 	var missing []string
 	for page := range pages {

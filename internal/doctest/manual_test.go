@@ -12,6 +12,7 @@ import (
 
 // Readers copy these examples, and without the option a client that hangs up and tries again is charged twice.
 func TestEachExampleThatPaysUnderALockedRouteRunsToCompletion(t *testing.T) {
+	enterRoot(t)
 	mountsLock := regexp.MustCompile(`\b(http|gin|echo4?|grpc)guard\.New\(`)
 	pays := regexp.MustCompile(`(?i)/pay`)
 	found := 0
@@ -28,6 +29,7 @@ func TestEachExampleThatPaysUnderALockedRouteRunsToCompletion(t *testing.T) {
 
 // Readers can skip what is not meant for them only if the overview sorts every name.
 func TestTheOverviewOfGuardListsEveryFunctionAndType(t *testing.T) {
+	enterRoot(t)
 	overview, err := os.ReadFile("guard/doc.go")
 	require.NoError(t, err)
 	index, err := exec.CommandContext(t.Context(), "go", "doc", "-short", "./guard").Output()

@@ -157,6 +157,7 @@ var promises = map[string][]string{
 }
 
 func TestEveryPromiseIsBackedByATestOrAModel(t *testing.T) {
+	enterRoot(t)
 	verdicts, err := os.ReadFile("docs/results/models.md")
 	require.NoError(t, err)
 	for promise, evidence := range promises {
@@ -189,6 +190,7 @@ func hasTest(t *testing.T, dir, name string) bool {
 }
 
 func TestEveryPromiseIsListed(t *testing.T) {
+	enterRoot(t)
 	text, err := os.ReadFile("docs/guarantees.md")
 	require.NoError(t, err)
 	_, table, found := strings.Cut(string(text), "| Store and event | Exclusion | Order |\n|---|---|---|\n")

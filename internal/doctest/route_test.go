@@ -20,6 +20,7 @@ import (
 
 // A route sends its commands one after the other, so each of them is a round trip.
 func TestPerformanceStatesTheRoundTripsOfARoute(t *testing.T) {
+	enterRoot(t)
 	proxy := redistest.NewProxy(t, redistest.Start(t).Addr())
 	store, err := redisstore.New(proxy.Client(t))
 	require.NoError(t, err)

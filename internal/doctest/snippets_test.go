@@ -26,6 +26,7 @@ const snippetImports = `context database/sql errors fmt log log/slog net/http te
 
 // All snippets are compiled as one package. CONTRIBUTING.md describes the kinds of code block.
 func TestGoSnippetsCompile(t *testing.T) {
+	enterRoot(t)
 	dir, args := t.TempDir(), []string{"build"}
 	add := func(source string) {
 		file := filepath.Join(dir, fmt.Sprintf("snippet%d.go", len(args)))

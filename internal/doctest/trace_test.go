@@ -22,6 +22,7 @@ import (
 )
 
 func TestTheReadmeShowsTheSpansThatAWaitProduces(t *testing.T) {
+	enterRoot(t)
 	synctest.Test(t, func(t *testing.T) {
 		recorder := tracetest.NewSpanRecorder()
 		provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(recorder), sdktrace.WithSampler(sdktrace.AlwaysSample()))
