@@ -1,6 +1,7 @@
 package cas_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -41,5 +42,28 @@ func TestALostRenewalIsRepeatedAfterAnEarlierWriteHasTimedOut(t *testing.T) {
 		p.spoil(requestLost)
 		time.Sleep(10 * time.Second)
 		assert.NoError(f, l.Release())
+	})
+}
+
+// A request gives a stuck one twice the time of the last write, which is 8 s here. The lease has only 6 s left by then.
+func TestARenewalOvertakesAStuckOneAfterHalfOfWhatItsLeaseHasLeft(t *testing.T) {
+	onTable(t, func(f fleet) {
+		p, r := f.start(nearby), request("x")
+		r.TTL = 10 * time.Second
+		l := acquire(f.T, p.store, r)
+		f.table.slowDown(4 * time.Second)
+		acquire(f.T, p.store, request("other"))
+		f.table.slowDown(0)
+
+		p.spoil(requestLost)
+		began, left := time.Now(), time.Until(l.Until)
+		ctx, stop := context.WithTimeout(f.Context(), time.Second)
+		defer stop()
+		_, err := p.store.Renew(ctx, l)
+		require.ErrorIs(f, err, context.DeadlineExceeded)
+
+		_, err = p.store.Renew(f.Context(), l)
+		require.NoError(f, err)
+		assert.InDelta(f, left.Seconds()/2, time.Since(began).Seconds(), 0.2)
 	})
 }

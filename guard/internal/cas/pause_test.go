@@ -22,6 +22,7 @@ import (
 type outnumbered struct {
 	posting
 	losses   atomic.Int64           // This many of the next writes are lost.
+	lossTime time.Duration          // Each of them takes this long.
 	lastNote atomic.Pointer[[]byte] // A proxy may still deliver it.
 }
 
@@ -31,7 +32,7 @@ func (o *outnumbered) WriteOrPost(ctx context.Context, row cas.Row, data []byte,
 	}
 	o.lastNote.Store(&p.Note)
 	o.touch(row.Name)
-	time.Sleep(200 * time.Millisecond)
+	time.Sleep(o.lossTime)
 	return "", nil
 }
 
@@ -44,10 +45,10 @@ func (s *server) addToInbox(lines []byte) {
 	s.rows["x"] = r
 }
 
-// showCrowd adds the receipts of so many other processes that a pause may have its greatest length.
-func (s *server) showCrowd() {
+// showCrowd adds the receipts of that many other processes.
+func (s *server) showCrowd(processes int) {
 	var receipts bytes.Buffer
-	for i := range 400 {
+	for i := range processes {
 		fmt.Fprintf(&receipts, `{"from":"%d","seq":1,"until":"2001-01-01T00:00:00Z"}`+"\n", i)
 	}
 	s.addToInbox(receipts.Bytes())
@@ -61,16 +62,23 @@ type pausing struct {
 	store, rival *cas.Store
 }
 
-// whilePausing runs test repeatedly, since a pause has a random length and may be over at once.
+// whilePausing runs test in so large a crowd that a pause may have its greatest length.
 func whilePausing(t *testing.T, test func(pausing)) {
+	t.Helper()
+	inCrowd(t, 400, 200*time.Millisecond, test)
+}
+
+// inCrowd runs test repeatedly, since a pause has a random length and may be over at once.
+func inCrowd(t *testing.T, processes int, lossTime time.Duration, test func(pausing)) {
 	t.Helper()
 	for range tier.Size(10) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newServer()
-			p := pausing{T: t, server: s, backend: &outnumbered{posting: posting{link{server: s}}}, rival: s.client(t, 0)}
+			backend := &outnumbered{posting: posting{link{server: s}}, lossTime: lossTime}
+			p := pausing{T: t, server: s, backend: backend, rival: s.client(t, 0)}
 			p.store = open(t, p.backend)
 			giveUp(t, p.rival)
-			s.showCrowd()
+			s.showCrowd(processes)
 			test(p)
 		})
 	}
@@ -89,6 +97,27 @@ func (p pausing) wait(store *cas.Store) guard.Request {
 func (p pausing) loseAsWaiter() guard.Request {
 	p.backend.losses.Store(1)
 	return p.wait(p.store)
+}
+
+func TestASmallFleetPausesOnlyAfterALostWriteOfHalfATurn(t *testing.T) {
+	for _, c := range []struct {
+		lossTime time.Duration
+		pauses   bool
+	}{
+		{lossTime: 149 * time.Millisecond, pauses: false},
+		{lossTime: 150 * time.Millisecond, pauses: true},
+	} {
+		t.Run(c.lossTime.String(), func(t *testing.T) {
+			inCrowd(t, 10, c.lossTime, func(p pausing) {
+				acquire(p.T, p.rival, request("x"))
+				p.loseAsWaiter()
+				_, before := p.count()
+				p.wait(p.store)
+				_, after := p.count()
+				assert.Equal(p, c.pauses, after == before, "the next waiter has sent %d writes", after-before)
+			})
+		})
+	}
 }
 
 func TestAPauseDoesNotKeepAWaiterFromAFreeName(t *testing.T) {
