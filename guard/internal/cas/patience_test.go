@@ -45,7 +45,7 @@ func TestALostRenewalIsRepeatedAfterAnEarlierWriteHasTimedOut(t *testing.T) {
 	})
 }
 
-// A request gives a stuck one twice the time of the last write, which is 8 s here. The lease has only 6 s left by then.
+// After a write of 4 s, a request would usually wait 8 s for a stuck one. This lease has only 6 s left.
 func TestARenewalOvertakesAStuckOneAfterHalfOfWhatItsLeaseHasLeft(t *testing.T) {
 	onTable(t, func(f fleet) {
 		p, r := f.start(nearby), request("x")
