@@ -48,7 +48,7 @@ linters:
     - gochecknoglobals # scripts, sentinels and tables are package variables
     - gomodguard_v2 # internal/lab/repo/firewall is the import table
     - gomodguard # replaced by gomodguard_v2
-    - ireturn # Locker, Option and Policy are interfaces on purpose
+    - ireturn # Store and Observer are interfaces on purpose
     - nilnil # a zero answer without an error is documented where it occurs
     - perfsprint # a benchmark says where fmt costs too much
     - prealloc # a benchmark says where growing a slice matters

@@ -144,9 +144,7 @@ func (d *demand) errorFor(answer error) error {
 
 // heldBy returns the error of a call that holder has kept out.
 func (d *demand) heldBy(holder State) *HeldError {
-	held := &HeldError{State: holder, Waited: time.Since(d.began), Attempts: int(d.attempts)}
-	held.fillServerTime()
-	return held
+	return &HeldError{State: holder, Waited: time.Since(d.began), Attempts: int(d.attempts)}
 }
 
 // closedError returns the error of a call whose wait Close or Shutdown has ended.

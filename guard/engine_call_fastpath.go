@@ -198,7 +198,7 @@ func (c *call) releaseAlone(now time.Time, stood bool) (alone bool, err error) {
 		return false, nil
 	}
 	interrupted := !stood || c.aborted != nil
-	mayStayTaken := c.coolDown != nil || p.minHold > 0 || p.keep > 0
+	mayStayTaken := c.coolDown != nil || p.keep > 0
 	inBackground := p.releaseWithin == 0
 	if interrupted || mayStayTaken || inBackground {
 		return false, nil

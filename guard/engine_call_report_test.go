@@ -167,9 +167,6 @@ func TestTheReleaseShowsWhetherAnotherProcessHasWaited(t *testing.T) {
 
 func TestEachVerbLearnsOfAWaiterFromItsRelease(t *testing.T) {
 	for name, verb := range map[string]func(context.Context, *guard.Guard) error{
-		"Do with MinHold": func(ctx context.Context, g *guard.Guard) error {
-			return holdBriefly(ctx, guard.MinHold(5*time.Second))(g)
-		},
 		"Do with Keep": func(ctx context.Context, g *guard.Guard) error { return holdBriefly(ctx, guard.Keep(time.Second))(g) },
 		"Do without awaiting the release": func(ctx context.Context, g *guard.Guard) error {
 			return holdBriefly(ctx, guard.ReleaseWithin(0))(g)

@@ -32,7 +32,6 @@ type config struct {
 	meters    metric.MeterProvider
 	hideNames bool
 	noLink    bool
-	oldNames  bool
 }
 
 // TracerProvider sets where spans go. The default, also for nil, is the global
@@ -81,7 +80,7 @@ func New(opts ...Option) guard.Observer {
 	return &observer{
 		config:      c,
 		tracer:      c.tracers.Tracer(ScopeName, trace.WithInstrumentationVersion(moduleVersion()), trace.WithSchemaURL(semconv.SchemaURL)),
-		instruments: c.makeInstruments(meterOf(c.meters)),
+		instruments: newInstruments(meterOf(c.meters)),
 		jobs:        sync.OnceValue(func() *jobMetrics { return jobMetricsOf(c.meters) }),
 		classes:     newClasses(),
 	}

@@ -37,7 +37,7 @@ func Permanent(err error) error { return backoff.Permanent(err) }
 // errors.As), the pause begins after that time: the next attempt is never
 // earlier, and those who were told the same time are still spread by their
 // jitter. A limit set with [Policy.Elapsed] holds for both together,
-// [Policy.Cap] for the pause only. The deprecated RetryAfter of a guard.HeldError does not count.
+// [Policy.Cap] for the pause only.
 //
 // Do may be called concurrently with the same p. Time spent in fn counts for
 // Elapsed and is not taken off the pauses.
@@ -111,7 +111,8 @@ func IsPermanent(err error) bool {
 
 // asked is how long err asks to wait, 0 if it does not.
 func asked(err error) time.Duration {
-	if hint := hintOf(err); hint != nil {
+	var hint interface{ RetryAfter() time.Duration }
+	if errors.As(err, &hint) {
 		return max(hint.RetryAfter(), 0)
 	}
 	return 0

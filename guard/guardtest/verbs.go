@@ -41,7 +41,6 @@ func Verbs(t *testing.T, c Config) {
 		{"WatchHolder yields the successor of a dead leader and then nobody", scenario.watchesLeader},
 		{"All follows a dead holder and holds every name", scenario.holdsAll},
 		{"AtMost and Shared admit several and regain a dead holder's permit", scenario.shares},
-		{"MinHold leaves a cool-down", scenario.minHold},
 		{"Save leaves a value to the successor of a dead holder", scenario.resumes},
 		{"OncePer runs on one replica even if the job fails", scenario.runsOnce},
 		{"OncePer runs again after the cool-down", scenario.runsAgain},
@@ -172,16 +171,6 @@ func (s scenario) shares() {
 		})
 	}))
 	s.becomesFree(writer.lock)
-}
-
-func (s scenario) minHold() {
-	r := s.replica(guard.MinHold(time.Hour)) //nolint:staticcheck // The deprecated option is under test.
-	require.NoError(s, guard.Do(s.ctx, r.lock, succeed))
-	request := s.request()
-	request.Name = r.lock.String()
-	held := s.refused(request)
-	assert.True(s, held.Rests)
-	assert.InDelta(s, 60, held.RetryIn.Minutes(), 1)
 }
 
 func (s scenario) resumes() {

@@ -106,7 +106,7 @@ func (e *engine) awaitReplicas() error {
 		return s.Wrap("local function run()\n", "end\n"+strings.ReplaceAll(lua("confirm"), "KEYS[1]", key))
 	}
 	e.writing = map[*lane.Script]*lane.Script{loadScript: confirming(loadScript, "KEYS[2]")} // A reader leaves the lease alone.
-	for _, s := range []*lane.Script{cmp.Or(e.claim.enter, acquireOrQueueScript), cmp.Or(e.claim.exit, releaseAndNotifyScript), saveScript} {
+	for _, s := range []*lane.Script{acquireOrQueueScript, releaseAndNotifyScript, saveScript} {
 		e.writing[s] = confirming(s, "KEYS[1]")
 	}
 	return nil

@@ -165,7 +165,6 @@ func (a answer) held(name string) *guard.HeldError {
 	e := &guard.HeldError{State: guard.State{
 		Name: name, RetryIn: max(0, a.pttl), Clock: guard.Clock{Time: timeOf(a.time), Mark: a.mark},
 	}}
-	e.ServerTime = a.time //nolint:staticcheck // Older programs read it.
 	if a.value == "" {
 		return e
 	}

@@ -1,7 +1,6 @@
 package redisstore
 
 import (
-	"cmp"
 	"strconv"
 	"time"
 
@@ -49,7 +48,7 @@ func (e *engine) acquireRequest(r guard.Request, grace int64) *lane.Request {
 }
 
 func (e *engine) acquireOrQueueRequest(r guard.Request, in entry, grace int64) *lane.Request {
-	q := e.confirmed(cmp.Or(e.claim.enter, acquireOrQueueScript))
+	q := e.confirmed(acquireOrQueueScript)
 	q.AnswerSize = cachedSize
 	e.putKeys(q, 5, r.Name, r.Owner)
 	q.Put(r.Owner)
@@ -112,7 +111,7 @@ func (e *engine) releaseAndNotifyRequest(l guard.Lease, late bool) *lane.Request
 	if l.Token != 0 && l.Rest > 0 {
 		get = e.confirmed
 	}
-	q := get(cmp.Or(e.claim.exit, releaseAndNotifyScript))
+	q := get(releaseAndNotifyScript)
 	e.putKeys(q, 5, l.Name, l.Owner)
 	q.Put(l.Owner)
 	q.PutIf(l.Places > 0, l.Trace, "|", cut(l.Label)) // It is part of the member.
@@ -144,7 +143,7 @@ func (e *engine) inspectRequest(name, owner string, withQueue bool) *lane.Reques
 }
 
 func (e *engine) breakRequest(name string, h seen) *lane.Request {
-	q := e.lanes.Get(cmp.Or(e.claim.force, breakScript))
+	q := e.lanes.Get(breakScript)
 	e.putKeys(q, 5, name, h.owner)
 	q.Put(h.owner)
 	q.Put(h.tail)

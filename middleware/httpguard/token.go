@@ -41,9 +41,6 @@ func Presented(h http.Header) (fence.Grant, error) {
 	case 1:
 		var g fence.Grant
 		if err := g.UnmarshalText([]byte(values[0])); err != nil || g.Token == 0 {
-			if old, ok := parseOldToken(values[0]); ok {
-				return old, nil
-			}
 			return fence.Grant{}, lacks("the header %q is malformed", tokenHeader)
 		}
 		return g, nil

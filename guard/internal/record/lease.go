@@ -83,7 +83,6 @@ func (r *Record) grant(p Party, q guard.Request, now time.Time) *Holder {
 // Refusal describes what keeps a request out. Call Expire first.
 func (r *Record) Refusal(now time.Time) *guard.HeldError {
 	held := &guard.HeldError{State: r.Blocker(now)}
-	held.ServerTime = micros(now) //nolint:staticcheck // Older programs read it.
 	if held.Kept {
 		r.notify(r.Holders[0].Owner, 0)
 	}

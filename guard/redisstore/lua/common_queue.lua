@@ -4,7 +4,7 @@
 -- A reply may begin with "! channel message ". The script could not publish that message, so its caller does.
 
 local WAITER_ALIVE_MS = 2000 -- A waiter that does not ask again within this time counts as dead.
-local CLAIM_WINDOW_MS = 300  -- A notified waiter has this long to take the lock. The option ClaimWindow assigns it.
+local CLAIM_WINDOW_MS = 300  -- A notified waiter has this long to take the lock.
 
 -- The queue of a Redlock begins with this member. An older version of holdfast, whose Redlock has no queue, removes
 -- it as a dead waiter, and so reveals that its own waiters poll.

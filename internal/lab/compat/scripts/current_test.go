@@ -55,9 +55,6 @@ func currentTexts(t *testing.T, server *redistest.Server, o options) texts {
 	ctx, rdb, sent := t.Context(), server.Client(t, redistest.Unhurried), &recorder{}
 	rdb.AddHook(sent)
 	var opts []redisstore.Option
-	if o.claimWindow != 0 {
-		opts = append(opts, redisstore.ClaimWindow(o.claimWindow)) //nolint:staticcheck // It must keep working.
-	}
 	if o.replicas {
 		opts = append(opts, redisstore.Replicas(1), redisstore.ReplicaTimeout(time.Millisecond))
 	}

@@ -74,6 +74,11 @@ func TestRandomSequencesHaveTheSameOutcomeAsInTheRelease(t *testing.T) {
 			for range tier.Size(1000) {
 				g.playRound()
 			}
+			for range 20 { // The sequences rarely acquire a free lock whose fence has another type.
+				g.everywhere("FLUSHDB")
+				g.everywhere("HSET", lockKeys(lockName, "")[1], "field", "value")
+				g.acquire()
+			}
 			for name, patterns := range replyKinds {
 				for _, pattern := range patterns {
 					g.assertReached(name, pattern)

@@ -28,7 +28,7 @@ func partOf(file string) string {
 }
 
 func TestEachFileOfHTTPGuardBeginsWithItsSubject(t *testing.T) {
-	subjects := strings.Fields("deprecated doc error idempotent key request response route token track")
+	subjects := strings.Fields("doc error idempotent key request response route token track")
 	assert.Equal(t, subjects, prefixesOf(t, httpguardDir))
 }
 

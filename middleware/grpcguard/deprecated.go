@@ -1,6 +1,0 @@
-package grpcguard
-
-// Guard is the former name of [Rules].
-//
-// Deprecated: Use [Rules].
-type Guard = Rules
