@@ -8,7 +8,6 @@ import (
 	"github.com/labstack/echo/v4"
 	echo5 "github.com/labstack/echo/v5"
 
-	"github.com/holdfast-go/holdfast/internal/examples/echolock"
 	"github.com/holdfast-go/holdfast/middleware/echoguard"
 	"github.com/holdfast-go/holdfast/middleware/echoguard/echo4guard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
@@ -32,10 +31,6 @@ func behindEcho(h echo.HandlerFunc, adapters ...echo.MiddlewareFunc) http.Handle
 	router.Use(adapters...)
 	router.POST("/", h)
 	return router
-}
-
-func behindCopiedEchoAdapter(lock middlewares, h echoHandler) http.Handler {
-	return behindEcho(func(c echo.Context) error { return h(c, c.Response()) }, echolock.On(lock.wrap))
 }
 
 func behindEcho4(lock middlewares, h echoHandler) http.Handler {

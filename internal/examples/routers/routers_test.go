@@ -17,8 +17,6 @@ import (
 	echo5middleware "github.com/labstack/echo/v5/middleware"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/internal/examples/echolock"
-	"github.com/holdfast-go/holdfast/internal/examples/ginlock"
 	"github.com/holdfast-go/holdfast/internal/examples/muxlock"
 	"github.com/holdfast-go/holdfast/middleware/echoguard"
 	"github.com/holdfast-go/holdfast/middleware/echoguard/echo4guard"
@@ -51,19 +49,10 @@ var routers = map[string]func(orders *guard.Guard, h http.HandlerFunc) http.Hand
 	"echo 4": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
 		return onEcho4(echo4guard.New(orders, httpguard.Int("id")), h)
 	},
-	"echo 4 with the copied adapter": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
-		return onEcho4(echolock.On(byID(orders)), h)
-	},
 	"gin": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
 		g := gin.New()
 		g.Use(gin.Recovery())
 		g.Any("/orders/:id", ginguard.New(orders, httpguard.Int("id")), gin.WrapF(h))
-		return g
-	},
-	"gin with the copied adapter": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {
-		g := gin.New()
-		g.Use(gin.Recovery())
-		g.Any("/orders/:id", ginlock.On(byID(orders)), gin.WrapF(h))
 		return g
 	},
 	"gorilla": func(orders *guard.Guard, h http.HandlerFunc) http.Handler {

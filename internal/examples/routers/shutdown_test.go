@@ -21,7 +21,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
-	"github.com/holdfast-go/holdfast/internal/examples/ginlock"
 	"github.com/holdfast-go/holdfast/middleware/ginguard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
@@ -73,13 +72,6 @@ func behindGin(lock middlewares, h gin.HandlerFunc) http.Handler {
 	return router
 }
 
-func behindCopiedAdapter(lock middlewares, h gin.HandlerFunc) http.Handler {
-	router := gin.New()
-	router.Use(ginlock.On(lock.wrap), gin.Recovery())
-	router.POST("/", h)
-	return router
-}
-
 // exports are common kinds of handler that return in silence when they are cancelled. Those that choose a
 // status use the given one.
 var exports = map[string]struct {
@@ -114,23 +106,19 @@ var exports = map[string]struct {
 			}
 		}))
 	}},
-	// Like older copies of echolock, WrapMiddleware lets echo call WriteHeader for the handler.
+	// WrapMiddleware lets echo call WriteHeader for the handler.
 	"echo's WrapMiddleware": {[]int{200}, func(lock middlewares, _ int) http.Handler {
 		return behindEcho(echo.WrapHandler(http.HandlerFunc(export)), echo.WrapMiddleware(lock.wrap))
 	}},
-	"echo 5's plain response":                     {[]int{200}, plainOnEcho(behindEcho5, export)},
-	"echo 4's plain response":                     {[]int{200}, plainOnEcho(behindEcho4, export)},
-	"echo 5 and a deferred Flush":                 {[]int{200}, plainOnEcho(behindEcho5, exportBuffered)},
-	"echo 4 and a deferred Flush":                 {[]int{200}, plainOnEcho(behindEcho4, exportBuffered)},
-	"echo 4 and a deferred Flush, copied adapter": {[]int{200}, plainOnEcho(behindCopiedEchoAdapter, exportBuffered)},
-	"echo 5's Stream":                             {[]int{200, 201}, streamOnEcho(behindEcho5)},
-	"echo 4's Stream":                             {[]int{200, 201}, streamOnEcho(behindEcho4)},
-	"echo 4's Stream, copied adapter":             {[]int{200, 201}, streamOnEcho(behindCopiedEchoAdapter)},
+	"echo 5's plain response":     {[]int{200}, plainOnEcho(behindEcho5, export)},
+	"echo 4's plain response":     {[]int{200}, plainOnEcho(behindEcho4, export)},
+	"echo 5 and a deferred Flush": {[]int{200}, plainOnEcho(behindEcho5, exportBuffered)},
+	"echo 4 and a deferred Flush": {[]int{200}, plainOnEcho(behindEcho4, exportBuffered)},
+	"echo 5's Stream":             {[]int{200, 201}, streamOnEcho(behindEcho5)},
+	"echo 4's Stream":             {[]int{200, 201}, streamOnEcho(behindEcho4)},
 
-	"gin's Status and a deferred Flush":                 {[]int{200, 201}, statusAndDeferredFlush(behindGin)},
-	"gin's Status and silence":                          {[]int{200, 201}, statusAndSilence(behindGin)},
-	"gin's Status and a deferred Flush, copied adapter": {[]int{200, 201}, statusAndDeferredFlush(behindCopiedAdapter)},
-	"gin's Status and silence, copied adapter":          {[]int{200, 201}, statusAndSilence(behindCopiedAdapter)},
+	"gin's Status and a deferred Flush": {[]int{200, 201}, statusAndDeferredFlush(behindGin)},
+	"gin's Status and silence":          {[]int{200, 201}, statusAndSilence(behindGin)},
 }
 
 func statusAndDeferredFlush(mount ginMount) func(middlewares, int) http.Handler {
@@ -299,10 +287,8 @@ func TestGinKeepsTheAnswerOfACancelledHandlerThatHasProvablyFinished(t *testing.
 	} {
 		for name, g := range guardings {
 			synctest.Test(t, func(t *testing.T) {
-				for _, mount := range []ginMount{behindGin, behindCopiedAdapter} {
-					got := g.postDuringShutdown(t, memstore.New(), time.Second, func(lock middlewares) http.Handler { return mount(lock, handler) })
-					assert.Equal(t, want, got, name)
-				}
+				got := g.postDuringShutdown(t, memstore.New(), time.Second, func(lock middlewares) http.Handler { return behindGin(lock, handler) })
+				assert.Equal(t, want, got, name)
 			})
 		}
 	}

@@ -18,7 +18,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
-	"github.com/holdfast-go/holdfast/internal/examples/echolock"
 	"github.com/holdfast-go/holdfast/middleware/echoguard"
 	"github.com/holdfast-go/holdfast/middleware/echoguard/echo4guard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
@@ -49,11 +48,6 @@ func TestTheLockLastsUntilTheWrappedHandlerReturns(t *testing.T) {
 		}, false},
 		"TimeoutHandler outside": {func(locks *guard.Guard, h http.Handler) http.Handler {
 			return http.TimeoutHandler(lock(locks, h), timeout, "")
-		}, true},
-		"ContextTimeout inside the copied adapter for echo": {func(locks *guard.Guard, h http.Handler) http.Handler {
-			e := echo.New()
-			e.Any("/", echo.WrapHandler(h), echolock.On(httpguard.New(locks, id)), echomiddleware.ContextTimeout(timeout))
-			return e
 		}, true},
 		"ContextTimeout of echo 5 inside": {func(locks *guard.Guard, h http.Handler) http.Handler {
 			e := echo5.New()

@@ -7,9 +7,6 @@ func (x *exchange) lendResponse(guarded http.ResponseWriter) {
 	x.handler = handlerWriter{next: guarded, exchange: x}
 	x.inner = x.echo.NewResponse(&x.handler)
 	x.inner.copyState(x.outer)
-	if *x.inner.Status < 0 { // The adapter that programs have copied sets -1 until a status is chosen.
-		*x.inner.Status = http.StatusOK
-	}
 	x.inner.Self.Before(x.handler.noteCommit)
 	x.lent = x.inner.Self
 	if x.wrappedOutside() {
