@@ -13,8 +13,8 @@ import (
 
 const settingsQuery = `SELECT VERSION(), @@innodb_flush_log_at_trx_commit, @@log_bin, @@sync_binlog, @@binlog_format, CONCAT(
 	(SELECT engine FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = 'holdfast'), ' with names as ',
-	(SELECT data_type FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = 'holdfast' AND column_name = 'name')),
-	` + hasInbox + ` LIMIT 1`
+	(SELECT data_type FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = 'holdfast' AND column_name = 'name'))
+	LIMIT 1`
 
 // writersQuery yields a row if several servers accept writes. Unlike SELECT, it accepts unknown variables.
 const writersQuery = `SHOW GLOBAL VARIABLES WHERE Variable_name = 'wsrep_on' AND Value = 'ON'
@@ -23,8 +23,8 @@ const writersQuery = `SHOW GLOBAL VARIABLES WHERE Variable_name = 'wsrep_on' AND
 // Check implements [guard.Checker].
 func (s *Store) Check(ctx context.Context) error { return s.Diagnose(ctx).Err() }
 
-// Diagnose implements [guard.Checker]. It warns of a table that needs [Migrate], of settings under which a crash
-// can lose a grant, of binlog_format=STATEMENT, and of a cluster in which several servers accept writes.
+// Diagnose implements [guard.Checker]. It warns of settings under which a crash can lose a grant, of
+// binlog_format=STATEMENT, and of a cluster in which several servers accept writes.
 func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	found := probe.Run(ctx, s, probe.Options{Shared: true})
 	if found.Err() != nil {
@@ -34,9 +34,8 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	defer cancel()
 	var version, binlogFormat, layout string
 	var flush, binlog, syncBinlog int
-	var migrated bool
 	err := s.table.query(ctx, settingsQuery, func(r *sql.Rows) error {
-		return r.Scan(&version, &flush, &binlog, &syncBinlog, &binlogFormat, &layout, &migrated)
+		return r.Scan(&version, &flush, &binlog, &syncBinlog, &binlogFormat, &layout)
 	})
 	if err != nil {
 		return append(found, guard.Finding{Topic: "rights", Text: "the settings cannot be read", Advice: err.Error()})
@@ -44,9 +43,6 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	schema := guard.Finding{Topic: "schema", Text: "the table is " + layout}
 	if layout != "InnoDB with names as varbinary" {
 		schema.Err = fmt.Errorf("%w: %w: %s", guard.ErrUnsupported, advice.MySQLLayout, schema.Text)
-	} else if !migrated {
-		schema.Text += ", and lacks the column inbox"
-		schema.Advice = advice.MySQLUpgrade.Error()
 	}
 	durable := guard.Finding{Topic: "persistence", Text: fmt.Sprintf("innodb_flush_log_at_trx_commit is %d and sync_binlog is %d", flush, syncBinlog)}
 	if flush == 0 || flush == 2 || binlog == 1 && syncBinlog != 1 {

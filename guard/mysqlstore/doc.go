@@ -93,8 +93,7 @@
 //   - version is a random text that changes with each write, so it does not repeat after a deletion.
 //   - record is JSON with "format":1, the holders, queue, cool-down, highest token and saved value.
 //   - inbox has lines of JSON: the calls that have lost a race, and the receipts of the last 10 s.
-//   - reserved, priority and departed are used only before the migration that adds inbox, or beside
-//     processes that ignore it.
+//   - reserved, priority and departed are not used, but replicas of ae8f80cb need them.
 //   - discard is when the row may be deleted, in microseconds since 1970 in UTC.
 //
 // A release that does not know a record's format lists the name as taken, returns guard.ErrUnsupported for

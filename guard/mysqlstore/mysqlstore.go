@@ -1,7 +1,6 @@
 package mysqlstore
 
 import (
-	"crypto/rand"
 	"database/sql"
 	"database/sql/driver"
 	"errors"
@@ -9,12 +8,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
 	"github.com/holdfast-go/holdfast/guard/internal/safesql"
-	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 type locks = cas.Store
@@ -75,7 +72,7 @@ func OpenConnector(c driver.Connector) (*Store, error) {
 }
 
 func newStore(db *sql.DB) *Store {
-	s := &Store{table: table{newPool(db), new(storekit.Expiring[time.Time]), versionMark + rand.Text()[:6]}}
+	s := &Store{table: table{newPool(db)}}
 	s.locks = cas.New(s.table)
 	return s
 }

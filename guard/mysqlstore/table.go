@@ -11,7 +11,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
-	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
@@ -32,11 +31,7 @@ const (
 // get them; see [arguments].
 //
 // Writes check autocommit themselves, since they may get another connection than the read did.
-type table struct {
-	*pool
-	losing        *storekit.Expiring[time.Time] // by name, since when writes lose; see reserve
-	versionPrefix string                        // It identifies the versions that this process writes.
-}
+type table struct{ *pool }
 
 func (t table) Read(ctx context.Context, name string) (row cas.Row, err error) {
 	err = t.query(ctx, fmt.Sprintf(selectRows+`holdfast h ON name = X'%x' LIMIT 1`, name), func(rows *sql.Rows) error {
@@ -99,16 +94,17 @@ func scan(rows *sql.Rows, name string) (row cas.Row, err error) {
 	if err != nil {
 		return row, err
 	}
-	known := map[string]*[]byte{"name": &stored, "version": &version, "record": &data, "inbox": &row.Inbox, "departed": &row.Object}
+	known := map[string]*[]byte{"name": &stored, "version": &version, "record": &data, "inbox": &row.Inbox}
 	targets := []any{&micros, &primary, &autocommit}
 	for _, column := range columns[len(targets):] {
 		column = strings.TrimPrefix(strings.ToLower(column), "h.") // The driver's columnsWithAlias adds that.
 		targets = append(targets, cmp.Or(known[column], new([]byte)))
 		delete(known, column)
 	}
-	_, unmigrated := known["inbox"]
-	delete(known, "inbox")
+	lacksOnlyInbox := len(known) == 1 && known["inbox"] != nil
 	switch err = rows.Scan(targets...); {
+	case lacksOnlyInbox: // The advice for another layout would be to drop the table, with its job records and tokens.
+		return row, fmt.Errorf("%w: %w", guard.ErrUnsupported, advice.MySQLUpgrade)
 	case len(known) > 0:
 		return row, fmt.Errorf("%w: %w: it lacks columns", guard.ErrUnsupported, advice.MySQLLayout)
 	case err != nil:
@@ -120,12 +116,11 @@ func scan(rows *sql.Rows, name string) (row cas.Row, err error) {
 	}
 	name = cmp.Or(name, string(stored))
 	row.Now = time.UnixMicro(micros).UTC()
-	if row.Inbox == nil && !unmigrated {
+	if row.Inbox == nil {
 		row.Inbox = []byte{}
 	}
 	row.Record, err = cas.Decode(name, data, row.Now)
 	row.Name, row.Version = name, string(version)
-	applyDepartures(row)
 	return row, err
 }
 

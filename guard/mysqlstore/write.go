@@ -18,16 +18,9 @@ const maxNotes = 16
 // pendingNotes counts them by a text that JSON would escape within a string.
 var pendingNotes = fmt.Sprintf(`(LENGTH(inbox) - LENGTH(REPLACE(inbox, X'%x', X'%x')))`, `"calls":`, `"calls"`)
 
-// These are the results of a write that has a note.
-const (
-	swapped      = 1
-	lostToLegacy = 2
-)
-
-type assignment struct{ column, value string }
-
-// newVersion is random, since a counter would start again after a deletion.
-func (t table) newVersion() string { return t.versionPrefix + rand.Text()[len(t.versionPrefix):] }
+// newVersion is random, since a counter would start again after a deletion. It begins with "+", because a replica of
+// ae8f80cb would otherwise reserve the row and pause after each write that it loses.
+func newVersion() string { return "+" + rand.Text()[1:] }
 
 // discard keeps an idle row for one to two hours. The rounding spares most writes a change of the index.
 func discard(row cas.Row) int64 {
@@ -39,13 +32,10 @@ func discard(row cas.Row) int64 {
 // ON DUPLICATE KEY UPDATE could post a note after a conflict, but with the driver's clientFoundRows it can report one as a success.
 func (t table) Write(ctx context.Context, row cas.Row, data []byte) (string, error) {
 	var args arguments
-	version, record := t.newVersion(), args.expression(data, row.HasValue())
-	columns, values := `name, version, record, discard`, fmt.Sprintf(`X'%x', X'%x', %s, %d`, row.Name, version, record, discard(row))
-	if row.Inbox != nil {
-		columns, values = columns+`, inbox`, fmt.Sprintf(`%s, X'%x'`, values, row.Inbox)
-	}
-	done, err := t.exec(ctx, fmt.Sprintf(`INSERT holdfast (%s) SELECT %s FROM DUAL WHERE @@autocommit AND %s <= %d`,
-		columns, values, now, row.Now.Add(cas.CreateWithin).UnixMicro()), args...)
+	version, record := newVersion(), args.expression(data, row.HasValue())
+	done, err := t.exec(ctx, fmt.Sprintf(
+		`INSERT holdfast (name, version, record, discard, inbox) SELECT X'%x', X'%x', %s, %d, X'%x' FROM DUAL WHERE @@autocommit AND %s <= %d`,
+		row.Name, version, record, discard(row), row.Inbox, now, row.Now.Add(cas.CreateWithin).UnixMicro()), args...)
 	if !done.changed {
 		return "", err
 	}
@@ -61,37 +51,32 @@ func (t table) WriteOrPost(ctx context.Context, row cas.Row, data []byte, p cas.
 		row.Inbox = p.Receipts
 		return t.Write(ctx, row, data)
 	}
-	version, began := t.newVersion(), time.Now()
-	wins := fmt.Sprintf(`version = X'%x'%s`, row.Version, t.unreserved(row))
+	version := newVersion()
+	wins := fmt.Sprintf(`version = X'%x'`, row.Version)
+	room := maxNotes
+	if p.ByHolder {
+		room *= 2
+	}
 	var args arguments
 	record := args.expression(data, row.HasValue())
-	var set strings.Builder
-	for _, a := range append(legacyColumns(row), assignment{"record", record}, assignment{"discard", fmt.Sprint(discard(row))}) {
-		fmt.Fprintf(&set, `%s = IF(%s, %s, %[1]s), `, a.column, wins, a.value)
+	note := args.expression(p.Note, p.NoteHasValue)
+	// CONCAT_WS skips a NULL.
+	inboxAfterWin := fmt.Sprintf(`CONCAT_WS(X'', X'%x', SUBSTRING(inbox, %d))`, p.Receipts, len(row.Inbox)+1)
+	inboxAfterLoss := fmt.Sprintf(`IF(%s >= %d, inbox, CONCAT_WS(X'', inbox, %s))`, pendingNotes, room, note)
+	assignments := []string{
+		fmt.Sprintf(`record = IF(%s, %s, record)`, wins, record),
+		fmt.Sprintf(`discard = IF(%s, %d, discard)`, wins, discard(row)),
+		fmt.Sprintf(`inbox = IF(%s, %s, %s)`, wins, inboxAfterWin, inboxAfterLoss),
+		fmt.Sprintf(`version = IF(LAST_INSERT_ID(%s), X'%x', version)`, wins, version),
 	}
-	if row.Inbox != nil { // CONCAT_WS skips a NULL.
-		room := maxNotes
-		if !p.Until.IsZero() {
-			room *= 2
-		}
-		fmt.Fprintf(&set, `inbox = IF(%s, CONCAT_WS(X'', X'%x', SUBSTRING(inbox, %d)), IF(%s >= %d, inbox, CONCAT_WS(X'', inbox, %s))), `,
-			wins, p.Receipts, len(row.Inbox)+1, pendingNotes, room, args.expression(p.Note, p.NoteHasValue))
-	}
-	condition := ""
+	statement := fmt.Sprintf(`UPDATE holdfast SET %s WHERE @@autocommit AND name = X'%x'`, strings.Join(assignments, ", "), row.Name)
 	if p.Note == nil {
-		condition = ` AND ` + wins
+		statement += ` AND ` + wins
 	}
-	done, err := t.exec(ctx, fmt.Sprintf(
-		`UPDATE holdfast SET %sversion = IF(LAST_INSERT_ID(IF(%s, %d, IF(%s, %d, 0))) = %[3]d, X'%[6]x', version) WHERE @@autocommit AND name = X'%x'%s`,
-		&set, wins, swapped, legacyVersion, lostToLegacy, version, row.Name, condition), args...)
-	switch {
-	case err != nil:
+	done, err := t.exec(ctx, statement, args...)
+	onlyPosted := p.Note != nil && done.id == 0
+	if err != nil || !done.changed || onlyPosted {
 		return "", err
-	case done.changed && (p.Note == nil || done.id == swapped):
-		t.losing.Delete(row.Name)
-		return version, nil
-	case ignoresInbox(row) || done.id == lostToLegacy:
-		return "", t.reserve(ctx, row.Name, p, time.Since(began))
 	}
-	return "", nil
+	return version, nil
 }

@@ -80,9 +80,9 @@ const CreateWithin = time.Minute
 
 // Post is what a write does to an inbox.
 type Post struct {
-	Receipts, Note []byte    // whole lines
-	NoteHasValue   bool      // Note contains a value to save or a result to cache.
-	Until          time.Time // when the first lease ends that the calls are about; zero if none is a holder's
+	Receipts, Note []byte // whole lines
+	NoteHasValue   bool   // Note contains a value to save or a result to cache.
+	ByHolder       bool   // One of the calls is a holder's.
 }
 
 // Watcher is a Backend that reports changes. Otherwise waiters poll.

@@ -125,7 +125,7 @@ func (d dying) WriteOrPost(ctx context.Context, row cas.Row, data []byte, p cas.
 		return "", errDead
 	}
 	version, err := d.posting.WriteOrPost(ctx, row, data, p)
-	d.dead.Store(version == "" && !p.Until.IsZero())
+	d.dead.Store(version == "" && p.ByHolder)
 	return version, err
 }
 

@@ -169,10 +169,10 @@ func (l posting) WriteOrPost(_ context.Context, row cas.Row, data []byte, p cas.
 
 // room is the number of notes that mysqlstore accepts.
 func room(p cas.Post) int {
-	if p.Until.IsZero() {
-		return 16
+	if p.ByHolder {
+		return 32
 	}
-	return 32
+	return 16
 }
 
 // touch defeats the writes that are on their way, as a writer that ignores the inbox does.

@@ -119,8 +119,8 @@ func (u *update) apply(row Row, in inbox, seq int64, readTook time.Duration) (p 
 	mine := note{From: s.id, Seq: seq, Read: row.Now, Until: row.Now.Add(life)}
 	mayPost := row.Inbox != nil && seq > 0
 	for _, op := range u.ops {
-		if !op.until.IsZero() && (p.Until.IsZero() || op.until.Before(p.Until)) {
-			p.Until = op.until
+		if !op.until.IsZero() {
+			p.ByHolder = true
 		}
 		if op.shown(row, in, s.id) {
 			continue

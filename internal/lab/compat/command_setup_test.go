@@ -18,8 +18,8 @@ func TestCommandMigratesMySQL(t *testing.T) {
 	const advice = "holdfast check | grep -c 'schema --apply'"
 	for _, apply := range []string{"holdfast schema --apply --only locks", "holdfast schema --apply & holdfast schema --apply && wait $!"} {
 		sqltest.Open(t, "mysql", server.DSN(), mysqlstore.Schema(), "ALTER TABLE holdfast DROP COLUMN inbox")
-		runCase(t, env, "holdfast run a -- true && holdfast schema --apply --only fences", nil, 0)
-		runCase(t, env, advice, []string{"1"}, 0)
+		runCase(t, env, "holdfast schema --apply --only fences", nil, 0)
+		runCase(t, env, advice, []string{"1"}, 1)
 		runCase(t, env, apply, nil, 0)
 		runCase(t, env, advice, []string{"0"}, 1)
 	}

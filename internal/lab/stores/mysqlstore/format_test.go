@@ -26,12 +26,6 @@ const (
 	row1 = `INSERT holdfast VALUES (X'c3a92f31', 'ABCDEFGHIJKLMNOPQRSTUVWXYZ', ?, 1893456000200000, 1, 1893466800000000, 'w%2F1 ')`
 )
 
-func TestATableOfTheFirstFormatOpensWhole(t *testing.T) {
-	t.Parallel()
-	t.Run("before the migration", func(t *testing.T) { openFirstFormat(t, false) })
-	t.Run("after the migration", func(t *testing.T) { openFirstFormat(t, true) })
-}
-
 func TestTheTableIsFrozen(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, d database) {
@@ -42,14 +36,12 @@ func TestTheTableIsFrozen(t *testing.T) {
 	})
 }
 
-func openFirstFormat(t *testing.T, migrate bool) {
-	t.Helper()
+func TestATableOfTheFirstFormatOpensWholeAfterTheMigration(t *testing.T) {
+	t.Parallel()
 	onBoth(t, func(t *testing.T, d database) {
 		d.unmigrated(t)
 		d.exec(t, row1, record1)
-		if migrate {
-			require.NoError(t, mysqlstore.Migrate(t.Context(), d.admin))
-		}
+		require.NoError(t, mysqlstore.Migrate(t.Context(), d.admin))
 		s := open(t, d.after(0)+"&time_zone='-09:30'")
 		l, err := s.Renew(t.Context(), guard.Lease{Request: guard.Request{Name: "é/1", Owner: "o", TTL: 2 * time.Minute}})
 		require.NoError(t, err)
@@ -58,10 +50,15 @@ func openFirstFormat(t *testing.T, migrate bool) {
 		require.NoError(t, err)
 		assert.Equal(t, "42", saved.Value)
 
-		row := d.row(t, "SELECT record, LENGTH(version), reserved, discard, LENGTH(departed) FROM holdfast")
-		changed := strings.NewReplacer("00:01:00", "00:02:00",
-			`"queue":[{"owner":"w/1","until":"2030-01-01T00:01:02Z"}]`, `"retired":{"w/1":{"until":"2030-01-01T00:01:00Z"}}`)
-		assert.JSONEq(t, changed.Replace(record1), row[0])
-		assert.Equal(t, []string{"26", "0", "1893466800000000", "0"}, row[1:])
+		row := d.row(t, "SELECT record, LENGTH(version), LEFT(version, 1), discard FROM holdfast")
+		assert.JSONEq(t, strings.Replace(record1, "00:01:00", "00:02:00", 1), row[0])
+		assert.Equal(t, []string{"26", "+", "1893466800000000"}, row[1:])
 	})
+}
+
+// unmigrated replaces the table by that of release 721cc7e.
+func (d database) unmigrated(t *testing.T) {
+	t.Helper()
+	d.exec(t, "DROP TABLE holdfast")
+	d.exec(t, table1)
 }

@@ -43,11 +43,14 @@ func TestARunningStoreAsksForTheMigrationAndThenUsesTheInbox(t *testing.T) {
 	onBoth(t, func(t *testing.T, d database) {
 		d.unmigrated(t)
 		s := open(t, d.dsn)
-		l := acquire(t, s, "x")
-		require.NoError(t, s.Check(t.Context()))
-		assert.Contains(t, advice(t, s)["schema"], `"holdfast schema --apply" or mysqlstore.Migrate`)
+		for _, err := range []error{refusal(t, s), s.Check(t.Context())} {
+			require.ErrorIs(t, err, guard.ErrUnsupported)
+			require.ErrorContains(t, err, `"holdfast schema --apply" or mysqlstore.Migrate`)
+			require.NotContains(t, err.Error(), "drop")
+		}
 
 		require.NoError(t, mysqlstore.Migrate(t.Context(), d.admin))
+		l := acquire(t, s, "x")
 		assert.Empty(t, advice(t, s)["schema"])
 		require.ErrorIs(t, refusal(t, open(t, d.dsn)), guard.ErrHeld)
 		require.NoError(t, s.Release(t.Context(), l))
@@ -56,17 +59,14 @@ func TestARunningStoreAsksForTheMigrationAndThenUsesTheInbox(t *testing.T) {
 	})
 }
 
-func TestAMigrationBehindABackupGivesUpAndCostsNoLease(t *testing.T) {
+func TestAMigrationBehindABackupGivesUp(t *testing.T) {
 	onBoth(t, func(t *testing.T, d database) {
 		d.unmigrated(t)
-		l, err := guard.Acquire(t.Context(), lockOn(t, d.dsn, guard.TTL(4*time.Second)))
-		require.NoError(t, err)
 		backup, err := connect(t, d.dsn).Begin()
 		require.NoError(t, err)
 		defer backup.Rollback()
 		require.NoError(t, backup.QueryRow("SELECT COUNT(*) FROM holdfast").Scan(new(int)))
 		require.ErrorContains(t, mysqlstore.Migrate(t.Context(), d.admin), "a backup or a transaction")
-		require.NoError(t, l.Release())
 
 		require.NoError(t, backup.Rollback())
 		require.NoError(t, mysqlstore.Migrate(t.Context(), d.admin))
