@@ -805,9 +805,6 @@ END $$;
 
 
 -- 9. The operations that every release has
---
--- Release a32893e may run its schema after this one, which restores its own versions of these five functions. So the
--- functions above rely only on what those did in that release too.
 
 -- The versions of a32893e did without the functions for permits. If they are installed, each role that may call one of them
 -- is granted what that operation needs from now on. Nothing is revoked.

@@ -28,7 +28,6 @@ type waiters struct {
 
 type waiter struct {
 	name    string
-	shared  bool
 	wake    chan struct{} // has room for one
 	holders storekit.Holders
 	until   time.Time // asks again before this, or has left
@@ -42,7 +41,7 @@ func (s *Store) wait(r guard.Request, retryIn time.Duration) (wake <-chan struct
 	defer ws.mu.Unlock()
 	w := ws.byOwner[r.Owner]
 	if w == nil {
-		w = &waiter{name: r.Name, shared: r.Places > 0, wake: make(chan struct{}, 1), holders: storekit.NewHolders()}
+		w = &waiter{name: r.Name, wake: make(chan struct{}, 1), holders: storekit.NewHolders()}
 		ws.byOwner[r.Owner] = w
 		if ws.came == nil {
 			ws.came = make(chan struct{}, 1)
@@ -63,9 +62,8 @@ func (ws *waiters) drop(owner string) {
 	delete(ws.byOwner, owner)
 }
 
-// list returns the names and owners of all that wait and whether one wants a permit, or makes
-// its caller the last to look.
-func (ws *waiters) list() (names, owners []string, shared bool) {
+// list returns the names and owners of all that wait, or makes its caller the last to look.
+func (ws *waiters) list() (names, owners []string) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	now := time.Now()
@@ -75,12 +73,11 @@ func (ws *waiters) list() (names, owners []string, shared bool) {
 			continue
 		}
 		names, owners = append(names, w.name), append(owners, owner)
-		shared = shared || w.shared
 	}
 	if len(names) == 0 {
 		ws.came = nil
 	}
-	return names, owners, shared
+	return names, owners
 }
 
 // watch looks until nobody waits.
@@ -92,7 +89,7 @@ func (s *Store) watch(came <-chan struct{}) {
 			time.Sleep(firstLook)
 		case <-time.After(pause):
 		}
-		names, owners, shared := s.waiters.list()
+		names, owners := s.waiters.list()
 		if len(names) == 0 {
 			return
 		}
@@ -100,25 +97,21 @@ func (s *Store) watch(came <-chan struct{}) {
 		if withHolders {
 			holdersRead = time.Now()
 		}
-		pause = s.look(names, owners, shared, withHolders)
+		pause = s.look(names, owners, withHolders)
 	}
 }
 
 // look wakes those who should ask again, and returns when to look next.
-func (s *Store) look(names, owners []string, shared, withHolders bool) time.Duration {
+func (s *Store) look(names, owners []string, withHolders bool) time.Duration {
 	ctx, cancel := context.WithTimeout(untraced.Background, alive)
 	defer cancel()
 	var called, holders string
 	var pause int64
-	function := "holdfast_called"
-	if shared { // An older release may have restored its holdfast_called, which knows no permits.
-		function = "holdfast_due"
-	}
 	holdersColumn := "''"
 	if withHolders {
 		holdersColumn = s.newHolders()
 	}
-	err := s.ask(ctx, `SELECT called, pause, `+holdersColumn+` FROM `+s.qualified(function)+`(string_to_array(`+s.configured("$1::text")+`, E'\n'), string_to_array($2, E'\n'))`,
+	err := s.ask(ctx, `SELECT called, pause, `+holdersColumn+` FROM `+s.qualified("holdfast_called")+`(string_to_array(`+s.configured("$1::text")+`, E'\n'), string_to_array($2, E'\n'))`,
 		[]any{strings.Join(names, "\n"), strings.Join(owners, "\n")}, &called, &pause, &holders) // each driver has its own arrays
 	if err != nil {
 		return slowLook // waiters ask by themselves when a lease may be over

@@ -4,8 +4,7 @@
 // The test sends seeded sequences of requests to both texts. Each has a database of its own on one server, and a clock
 // that the test controls. After every request the two must have the same reply, rows and notifications. They must also
 // have written and locked the same rows, read the clock equally often, and chosen the same durability for the commit.
-// The sequences include a clock that is set back, the open transactions of sqlfence, and a queue that is full. They are
-// played again with the schema of a32893e on top of both texts, as a replica of that release would leave it.
+// The sequences include a clock that is set back, the open transactions of sqlfence, and a queue that is full.
 //
 // Requests run one at a time, so the test sees which row locks a request takes, but not in which order.
 //

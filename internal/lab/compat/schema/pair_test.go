@@ -41,14 +41,14 @@ type pair struct {
 	seen    map[string]map[string]bool // It has the lines of all outcomes, by function.
 }
 
-// newPair starts a server, and applies the migrations in onTop after both texts.
-func newPair(t *testing.T, onTop ...string) *pair {
+// newPair starts a server.
+func newPair(t *testing.T) *pair {
 	t.Helper()
 	dsn := postgres.Start(t, "autovacuum=off", "jit=off")
 	return &pair{
 		t:        t,
-		released: newSide(t, dsn, "released", append([]string{schemaOf(t, release)}, onTop...)),
-		current:  newSide(t, dsn, "today", append([]string{pgstore.Schema()}, onTop...)),
+		released: newSide(t, dsn, "released", schemaOf(t, release)),
+		current:  newSide(t, dsn, "today", pgstore.Schema()),
 		now:      startTime,
 		seen:     map[string]map[string]bool{},
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	release      = "b2d8306" // Every release since 721cc7e has this text.
+	release      = "b2d8306" // The releases from 721cc7e to this one have installed the same text, and users need not replace it.
 	firstRelease = "a32893e" // It has neither permits nor saved values.
 )
 

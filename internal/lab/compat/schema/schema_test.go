@@ -62,17 +62,13 @@ func (p *pair) assertReached(outcomes map[string][]string) {
 }
 
 func TestRandomSequencesHaveTheSameOutcomeAsInTheRelease(t *testing.T) {
-	for name, onTop := range map[string][]string{"alone": nil, "under " + firstRelease: {schemaOf(t, firstRelease)}} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			g := newGame(newPair(t, onTop...))
-			for range tier.Pick(100, 500) {
-				g.playRound(g.drawSettings())
-			}
-			g.assertReached(exclusiveOutcomes)
-			g.assertReached(laterOutcomes)
-		})
+	t.Parallel()
+	g := newGame(newPair(t))
+	for range tier.Pick(100, 500) {
+		g.playRound(g.drawSettings())
 	}
+	g.assertReached(exclusiveOutcomes)
+	g.assertReached(laterOutcomes)
 }
 
 func TestAFullQueueHasTheSameOutcomeAsInTheRelease(t *testing.T) {

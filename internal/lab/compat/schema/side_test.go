@@ -65,20 +65,17 @@ type outcome struct {
 
 func (o outcome) isDenied() bool { return strings.HasSuffix(o.Reply, "(SQLSTATE 42501)") }
 
-func newSide(t *testing.T, dsn, database string, migrations []string) side {
+func newSide(t *testing.T, dsn, database, schema string) side {
 	t.Helper()
 	s := side{createDatabase(t, dsn, database), connect(t, dsn, database), connect(t, dsn, database)}
-	for _, migration := range migrations {
-		s.caller.run(migration)
-	}
+	s.caller.run(schema)
 	s.caller.run(controls)
 	s.observer.run("PREPARE row_locks AS " + rowLocksQuery)
 	s.caller.run("PREPARE state AS " + stateQuery)
 	return s
 }
 
-// send runs a request in a transaction of its own, after the statements in settings. An error is a reply too: both texts
-// fail the late request of an owner that the holdfast_release of a32893e has given two tombstones.
+// send runs a request in a transaction of its own, after the statements in settings. An error is a reply too.
 func (s side) send(settings, request string) outcome {
 	reply, err := s.caller.try("BEGIN; " + settings + "; " + request)
 	if err != nil {

@@ -57,8 +57,7 @@ func TestRunningStoresFollowTheMigration(t *testing.T) {
 		{name: "released schema", query: releasedSchema + "CREATE ROLE app LOGIN;" + grant + "holdfast TO app", advice: "pgstore.Schema"},
 		{name: "no rights", query: pgstore.Schema(), advice: grant + "holdfast, holdfast_saved TO role", holder: "web-1"},
 		{name: "migrated", query: grant + "holdfast_saved TO app", holder: "web-1"},
-		{name: "released schema again", query: releasedSchema, saved: 2},
-		{name: "migrated again", query: pgstore.Schema(), holder: "web-1", saved: 3},
+		{name: "migrated again", query: pgstore.Schema(), holder: "web-1", saved: 2},
 	} {
 		execute(t, admin, step.query)
 		for driver, g := range guards {

@@ -51,7 +51,7 @@ func grantedSoon(t *testing.T, s guard.Store, r guard.Request) (l guard.Lease) {
 func TestPermits(t *testing.T) {
 	t.Parallel()
 	dsn := start(t)
-	s, db := newStore(t, "pgx", dsn), open(t, dsn)
+	s := newStore(t, "pgx", dsn)
 
 	t.Run("a burst gets exactly the permits", func(t *testing.T) {
 		stores, leases := []guard.Store{s, newStore(t, "postgres", dsn)}, make(chan guard.Lease, 520)
@@ -106,18 +106,5 @@ func TestPermits(t *testing.T) {
 		granted(t, s, permit(t, 9))
 		_ = denied(t, s, queued(permit(t, 0)))
 		grantedSoon(t, s, permit(t, 9))
-	})
-	t.Run("permits can be broken after the released schema was restored", func(t *testing.T) {
-		other, newest := granted(t, s, permit(t, 2)), granted(t, s, permit(t, 2))
-		execute(t, db, releasedSchema)
-		require.NoError(t, s.Break(t.Context(), t.Name(), newest.Token))
-		_, err := s.Renew(t.Context(), other)
-		require.NoError(t, err)
-		execute(t, db, "SELECT holdfast_break(name, token) FROM holdfast WHERE owner <> ''")
-		for range 2 {
-			_, err = s.Renew(t.Context(), other)
-			require.ErrorIs(t, err, guard.ErrLost)
-			granted(t, s, permit(t, 2))
-		}
 	})
 }
