@@ -79,7 +79,7 @@ func (o *once) goesOn(run runs.Run, h history) bool {
 		return false
 	}
 	o.watched.heartbeats++
-	precedesCall := !run.Reported.IsZero() && run.Reported.Before(h.storeTime(o.called))
+	precedesCall := run.Reported.Before(h.storeTime(o.called))
 	return !precedesCall || o.watched.heartbeats > 1
 }
 
@@ -92,9 +92,9 @@ func (o *once) covers(run runs.Run, h history) bool {
 	return inCoolDown || sawRunning && h.storeTime(o.called).Before(run.Ended)
 }
 
-// judgeUnrecorded infers a run from the length of a lease. It applies only to what older releases
-// wrote, and to stores without saved values. There a runner extends its lease to the end of the
-// cool-down before it begins, and one that has merely been granted the name has an ordinary lease.
+// judgeUnrecorded infers a run from the length of a lease. It applies to stores without saved values
+// or the rights to them, and to cool-downs that were stored without a record. There a runner extends its lease to
+// the end of the cool-down before it begins, and one that has merely been granted the name has an ordinary lease.
 func (o *once) judgeUnrecorded(held State, h history) (skip, outdated bool) {
 	age, known := held.HeldFor()
 	ttl := o.name.guard.policy.ttl

@@ -94,15 +94,6 @@ func TestEachKindOfRequestGetsPastAMemberWithoutALeader(t *testing.T) {
 	jobs, err := job.List(ctx, s)
 	require.NoError(t, err)
 	assert.Len(t, jobs, listtest.Jobs)
-
-	// A refusal asks for the lease of a key that release a32893e has written.
-	admin := etcdtest.Client(t, nodes...)
-	lease, err := admin.Grant(ctx, 60)
-	require.NoError(t, err)
-	_, err = admin.Put(ctx, "holdfast/{old}/1f", `{"Label":"old","TTL":60000000000}`, clientv3.WithLease(lease.ID))
-	require.NoError(t, err)
-	_, err = s.Acquire(ctx, request("old"))
-	require.ErrorIs(t, err, guard.ErrHeld)
 }
 
 // Such a member used to hold up a third of all requests, so most calls of Try failed.

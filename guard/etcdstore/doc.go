@@ -8,8 +8,8 @@
 //
 // # Saved values
 //
-// A value of [guard.Save], or the record of OncePer, is the key holdfast/saved/NAME, which older
-// releases ignore. It holds a line of JSON with the version and the expiry, followed by the value.
+// A value of [guard.Save], or the record of OncePer, is the key holdfast/saved/NAME. It holds a line
+// of JSON with the version and the expiry, followed by the value.
 // Unless the value is a job record, that line begins with the field NoJob, for [Store.ListJobs].
 // Successive writes share one etcd lease, which removes the key some time after the value has expired.
 // A crash or a lost answer during a write can leave an empty etcd lease, which runs out by itself.

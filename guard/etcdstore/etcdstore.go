@@ -129,7 +129,7 @@ func (s *Store) decide(ctx context.Context, r guard.Request, p *place, now view,
 			return guard.Lease{}, err
 		}
 	}
-	if err := s.completeLegacy(ctx, now, &held.State, r.Queue); err != nil {
+	if err := s.completeAge(ctx, now, &held.State); err != nil {
 		return guard.Lease{}, err
 	}
 	return guard.Lease{}, held

@@ -13,8 +13,8 @@ import (
 // settleToken makes the token of p, which is about to be granted, count from the current epoch and
 // reach r.Floor. Usually both are true already, and it sends nothing.
 //
-// A floor raises the epoch that all names share. Release a32893e reads that key with each grant, so
-// its tokens rise too. It would ignore an offset for one name, and its tokens would then fall.
+// A floor raises the epoch that all names share. Every replica reads that key with each grant, so its
+// tokens rise too. One of ae8f80cb would ignore an offset for one name, and its tokens would then fall.
 func (s *Store) settleToken(ctx context.Context, r guard.Request, p *place, now view) (view, error) {
 	for !p.shared && p.grant.Load() == nil && now.holds(p) {
 		e := now.line[0]

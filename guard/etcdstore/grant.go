@@ -17,8 +17,8 @@ import (
 //
 // The owner proves that it holds the name by its key, or else by a reservation. A reservation is the
 // name's rest key with the field Reserved, written by a renewal for longer than the key's etcd lease.
-// Older releases take it for a cool-down and stay out. Moving the owner's key to a long etcd lease
-// would not do: each new leader restarts leases, so a dead holder could block the name for ever.
+// Moving the owner's key to a long etcd lease would not do: each new leader restarts leases, so a dead
+// holder could block the name for ever.
 type grant struct {
 	entry
 	name     string

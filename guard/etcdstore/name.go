@@ -43,9 +43,9 @@ type entry struct {
 
 	// The value of the key, in JSON.
 	Label, Trace string
-	TTL          time.Duration // It is the longest that was asked for; older releases infer a run from it.
-	KeyTTL       time.Duration `json:",omitempty"` // It is the TTL of the grant, if a renewal has raised TTL.
-	Since        int64         // It is the time of the grant in µs since 1970, by the holder's clock. Older releases omit it.
+	TTL          time.Duration // It is the TTL of the grant.
+	KeyTTL       time.Duration `json:",omitempty"` // It overrides TTL, which a replica of ae8f80cb raises for a reservation.
+	Since        int64         // It is the time of the grant in µs since 1970, by the holder's clock.
 	Places       int           `json:",omitempty"` // It is the number of permits, or 0 for an exclusive lock.
 	Epoch        int64         `json:",omitempty"` // It fixes a holder's token. Without it the current epoch applies.
 }
@@ -151,8 +151,7 @@ func (v view) holder() (s guard.State, taken bool) {
 		h := v.line[0]
 		s = v.state(h)
 		if left > 0 && v.rest.Token == h.token {
-			// Without Since the age counts from the renewal that wrote both keys.
-			s.RetryIn, s.Age = max(left, h.KeyTTL), cmp.Or(s.Age, max(1, h.TTL-left))
+			s.RetryIn = max(left, s.RetryIn)
 		}
 	default:
 		return s, false

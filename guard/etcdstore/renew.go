@@ -80,14 +80,12 @@ func (s *Store) reserve(ctx context.Context, l guard.Lease, p *place, now view, 
 	if err != nil {
 		return false, err
 	}
-	when, changes := []clientv3.Cmp{now.sameRest()}, []clientv3.Op{put}
+	when := []clientv3.Cmp{now.sameRest()}
 	if hasKey {
-		e := g.entry
-		e.TTL, e.KeyTTL = max(l.TTL, now.line[0].TTL), g.TTL
-		when, changes = append(when, g.hasKey()...), append(changes, p.write(e))
+		when = append(when, g.hasKey()...)
 	}
-	_, done, err := s.do(ctx, l.Name, when, changes...)
-	if done && !hasKey && !now.reservedBy(g) { // It ran out meanwhile, and older releases enter without deleting it.
+	_, done, err := s.do(ctx, l.Name, when, put)
+	if done && !hasKey && !now.reservedBy(g) { // It ran out meanwhile, so another owner may have come in.
 		return false, lost(l, guard.LostGone)
 	}
 	return done, err

@@ -148,6 +148,39 @@ func TestAReservationOutlivesTheOwnersKey(t *testing.T) {
 	}
 }
 
+// A refusal reports the later of the reservation's end and the key's, also if a replica of ae8f80cb is the holder.
+func TestANameIsTakenForItsReservationOrTheTTLOfItsKey(t *testing.T) {
+	t.Parallel()
+	s, c, _ := lossyStore(t)
+	const ttl = 30 * time.Second
+	entries := map[string]string{
+		"today":    fmt.Sprintf(`{"TTL":%d,"Since":1}`, ttl),
+		"ae8f80cb": fmt.Sprintf(`{"TTL":%d,"KeyTTL":%d,"Since":1}`, 24*time.Hour, ttl),
+	}
+	for writer, entry := range entries {
+		for left, want := range map[time.Duration]time.Duration{time.Hour: time.Hour, ttl / 2: ttl, -time.Second: ttl} {
+			t.Run(fmt.Sprint(writer, ",", left), func(t *testing.T) {
+				_, err := c.Put(t.Context(), prefix(t)+"1f", entry)
+				require.NoError(t, err)
+				until := time.Now().Add(left).Format(time.RFC3339Nano)
+				_, err = c.Put(t.Context(), prefix(t)+"rest", fmt.Sprintf(`{"Reserved":true,"Token":%d,"Until":%q}`, refusal(t, s).Token, until))
+				require.NoError(t, err)
+				assert.InEpsilon(t, want, refusal(t, s).RetryIn, 0.01)
+			})
+		}
+	}
+}
+
+func TestAReservationLeavesTheOwnersKeyAlone(t *testing.T) {
+	t.Parallel()
+	s, c, _ := lossyStore(t)
+	reserve(t, s)
+	owner, err := c.Get(t.Context(), prefix(t), clientv3.WithFirstCreate()...)
+	require.NoError(t, err)
+	assert.Equal(t, owner.Kvs[0].CreateRevision, owner.Kvs[0].ModRevision)
+	assert.Greater(t, refusal(t, s).RetryIn, 59*time.Minute)
+}
+
 func TestDelayedWritesChangeNothing(t *testing.T) {
 	t.Parallel()
 	s, c, kv := lossyStore(t)

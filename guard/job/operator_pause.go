@@ -18,8 +18,7 @@ import (
 // Due times inside the pause are recorded as paused. Earlier ones that nobody has begun are recorded as
 // [Missed], by a replica or at the latest by Resume. Neither kind runs later, since an operator may have done
 // the work by hand. [Repeat] runs them, and like [RunNow] it also works during a pause. If the store has no
-// clock, that of the caller says when the pause begins. A replica whose release lacks Pause ignores a pause,
-// and ends it at its next due time.
+// clock, that of the caller says when the pause begins.
 //
 // If runs follow each other without a gap and waiters have no order, as on a Redlock that polls, Pause, Resume and
 // [Forget] may never get the lock. Stop the replicas first in that case.

@@ -15,9 +15,6 @@ func (p policy) merge(d *decision, stored record) {
 	if !m.seen || m.forgets(stored) {
 		return
 	}
-	if !lost && p.mayHaveDroppedFields(stored) {
-		return
-	}
 	p.mergePosition(d)
 	m.mergePause(d, p.calendar)
 	if m.unsaved && !lost { // Another replica has closed the attempt and reported that, so it stands.
@@ -44,7 +41,7 @@ func (p policy) mergePosition(d *decision) {
 // mergePause restores the later one of a pause and its end.
 func (m memory) mergePause(d *decision, c calendar) {
 	job := d.record.Job
-	// Older releases stamp a Resume with their own clock, which may be behind that of the pause.
+	// A Resume on an outdated record has the time of its own clock, which may be behind that of the pause.
 	resumedSince := job.Since.Equal(m.job.Since) && job.Resumed.After(m.job.Resumed)
 	if resumedSince || !pauseChanged(&m.job).After(pauseChanged(job)) {
 		return

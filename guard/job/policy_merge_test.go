@@ -70,20 +70,6 @@ func TestALostManualRunComesBackAndCostsNoDueTime(t *testing.T) {
 	})
 }
 
-func TestAPauseThatAnOldReleaseHasEndedDoesNotComeBack(t *testing.T) {
-	eachOrigin(t, func(t *testing.T, f *fleet, _ func()) {
-		f.pauseAt("1m")
-		f.at("20m")
-		f.rewrite(func(r *runs.Record) {
-			now := time.Now().UTC()
-			r.Add(runs.Run{State: runs.Succeeded, Due: now, Began: now, Ended: now, Attempt: 1, Manual: true})
-			r.Job = &runs.Job{Cursors: r.Job.Cursors, LastSuccess: now}
-		})
-		f.at("1h10m")
-		assert.Equal(t, []string{"01:00"}, f.called())
-	})
-}
-
 func TestAPauseOfAnOutdatedRecordOutranksTheResumeThatItHasLost(t *testing.T) {
 	eachOrigin(t, func(t *testing.T, f *fleet, restart func()) {
 		f.pauseAt("1m")
@@ -195,7 +181,7 @@ func TestTheLastOfPauseAndResumeStandsWhateverTheClocksSay(t *testing.T) {
 	})
 }
 
-func TestTheResumeOfAnOlderReleaseStandsThoughItsClockIsBehind(t *testing.T) {
+func TestAResumeStandsThoughItsClockIsBehind(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		f.run(hourly, succeed)
 		f.pauseAt("10m")

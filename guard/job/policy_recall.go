@@ -47,7 +47,7 @@ func (m memory) newest() runs.Run {
 
 // lost reports whether due times may have begun that r does not know of, as far as this replica can tell.
 func (p policy) lost(r record) bool {
-	// Release 721cc7e drops Since, so its absence says nothing.
+	// A record that release 721cc7e has begun has no Since.
 	renewed := !r.Job.Since.IsZero() && !r.Job.Since.Equal(p.known.job.Since)
 	return p.known.seen && (r.blank || renewed || p.setBack(r))
 }
@@ -82,19 +82,6 @@ func (m memory) forgets(r record) bool {
 	// A backup may be of a record that began after an earlier Forget. Since may be backdated, but Resumed is not.
 	younger := !r.Job.Since.Equal(m.job.Since) && latest(r.Job.Since, r.Job.Resumed).After(m.job.Since)
 	return r.deleted || r.Job.Forgotten && younger
-}
-
-// mayHaveDroppedFields reports whether release 721cc7e may have written r after the remembered record. That
-// release drops Since, a pause and the trace of Forget, so what r lacks may have ended on purpose.
-func (p policy) mayHaveDroppedFields(r record) bool {
-	m := p.known
-	if !r.Job.Since.IsZero() || !pauseChanged(r.Job).IsZero() {
-		return false
-	}
-	own := r.cursor(p.calendar.id)
-	advanced := own == nil || own.After.After(m.after)
-	hasNewerEntry := r.Last().Began.After(latest(m.newest().Began, pauseChanged(&m.job)))
-	return !m.job.Since.IsZero() || advanced || hasNewerEntry
 }
 
 // recall starts a record, and completes one from this replica's memory. stored is the record as it was read.

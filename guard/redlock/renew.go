@@ -46,8 +46,8 @@ func (q *quorum) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) 
 }
 
 // reserves reports whether renewing l asks for a longer term than its present one, as
-// [guard.OncePer] does. Such a lease has to outlive its process, and release a32893e takes it for
-// a short one if any node that it asks has missed the renewal.
+// [guard.OncePer] does. Such a lease has to outlive its process, which alone could repair a node
+// that has missed the renewal.
 func reserves(l guard.Lease) bool {
 	return l.TTL > shortTTL && guard.Until(l.Since, l.TTL).After(l.Until)
 }

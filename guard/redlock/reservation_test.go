@@ -11,8 +11,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 )
 
-// A runner that died before one node had its reservation left the short lease there, and replicas
-// of a32893e did not recognise the run until that lease had expired.
+// If the runner dies, nobody repairs a node that has only its short lease.
 func TestAJobBeginsOnceEveryAnsweringNodeHasItsReservation(t *testing.T) {
 	for name, tc := range map[string]struct {
 		slow  string

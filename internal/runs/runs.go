@@ -57,7 +57,7 @@ type Run struct {
 	Holder   string        `json:"holder"`
 	Began    time.Time     `json:"began"`
 	Ended    time.Time     `json:"ended,omitzero"`
-	Reported time.Time     `json:"reported,omitzero"`    // The holder sent its last heartbeat then. Older releases leave it out.
+	Reported time.Time     `json:"reported,omitzero"`    // The holder sent its last heartbeat then.
 	Alive    time.Time     `json:"alive_until,omitzero"` // A living holder reports again before this.
 	CoolDown time.Duration `json:"cool_down_ns"`         // counted from Began
 	Error    string        `json:"error,omitempty"`

@@ -2,7 +2,6 @@ package compat_test
 
 import (
 	"context"
-	"slices"
 	"testing"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
-	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 // firstJobs is the release that added package job.
@@ -80,35 +78,4 @@ func newScheduleRepeatsNothing(t *testing.T, old version) {
 	}, job.RequireSuccess())
 	require.NoError(t, err)
 	require.NotContains(t, called, due.UnixNano())
-}
-
-// The upgrade page says that the release keeps the new entries, but ends a pause.
-func TestAReleaseKeepsRepeatsAndPausedDueTimesButEndsAPause(t *testing.T) {
-	tier.ReleaseOnly(t, needsOldRelease)
-	p := startPair(t, startRedis(t), firstJobs, current)
-	req := p.job("paused")
-	req.Op, req.Period = protocol.RunJob, time.Second
-	ctx, name := t.Context(), p.ownName(req)
-	status := func() job.Info {
-		info, err := job.Status(ctx, name)
-		require.NoError(t, err)
-		return info
-	}
-	look := func() error {
-		_, err := job.RunDue(ctx, name, job.Every(req.Period), func(context.Context, time.Time) error { return context.DeadlineExceeded })
-		return err
-	}
-	require.Error(t, look())
-	require.NoError(t, job.Repeat(ctx, name, time.Time{}, func(context.Context, time.Time) error { return nil }))
-	require.NoError(t, job.Pause(ctx, name))
-	poll(t, "a due time is recorded as paused", func() bool { return look() == nil && status().Runs[0].State == job.Paused })
-	before := status().Runs
-	require.True(t, slices.ContainsFunc(before, func(a job.Attempt) bool { return a.Repeat }))
-
-	due, err := time.Parse(time.RFC3339Nano, p.a.enter(req).Value)
-	require.NoError(t, err)
-	require.True(t, due.After(before[0].Due), "the release has made up a paused due time")
-	after := status()
-	require.Equal(t, before, after.Runs[len(after.Runs)-len(before):])
-	require.NotEqual(t, job.Paused, after.State)
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // The test writes the keys as release a32893e does, and then calls an hourly job.
-func TestOncePerJudgesTheKeysOfAnOlderRelease(t *testing.T) {
+func TestOncePerJudgesTheCoolDownOfAnOlderRelease(t *testing.T) {
 	t.Parallel()
 	nodes := etcdtest.Start(t, 1)
 	c := etcdtest.Client(t, nodes...)
@@ -24,15 +24,9 @@ func TestOncePerJudgesTheKeysOfAnOlderRelease(t *testing.T) {
 	for _, tc := range []struct {
 		name          string
 		coolDown, age time.Duration
-		keyLasts      time.Duration
-		due, alive    bool
+		due           bool
 	}{
-		{name: "died-before-the-run", keyLasts: 7 * time.Second, due: true},
-		{name: "running", coolDown: hourly, age: time.Minute, keyLasts: time.Hour},
 		{name: "dead-or-finished", coolDown: hourly, age: time.Minute},
-		{name: "died-after-the-cool-down", coolDown: hourly, age: time.Hour, keyLasts: 2 * time.Second, due: true},
-		{name: "running-after-the-cool-down", coolDown: hourly, age: time.Hour, keyLasts: 5 * time.Second, alive: true},
-		{name: "weekly-running", coolDown: weekly, age: time.Minute, keyLasts: time.Hour},
 		{name: "weekly-a-minute-ago", coolDown: weekly, age: time.Minute},
 		{name: "weekly-an-hour-ago", coolDown: weekly, age: time.Hour, due: true},
 	} {
@@ -41,10 +35,6 @@ func TestOncePerJudgesTheKeysOfAnOlderRelease(t *testing.T) {
 			put := func(key string, lasts time.Duration, format string, args ...any) {
 				l, err := c.Grant(t.Context(), int64(lasts.Seconds()))
 				require.NoError(t, err)
-				if tc.alive {
-					_, err = c.KeepAlive(t.Context(), l.ID)
-					require.NoError(t, err)
-				}
 				_, err = c.Put(t.Context(), "holdfast/{"+tc.name+"}/"+key, fmt.Sprintf(format, args...), clientv3.WithLease(l.ID))
 				require.NoError(t, err)
 			}
@@ -55,12 +45,8 @@ func TestOncePerJudgesTheKeysOfAnOlderRelease(t *testing.T) {
 			if left := tc.coolDown - tc.age; left > 0 {
 				put("rest", tc.coolDown, `{"Token":%d,"Until":%q,"Value":""}`, holders[0].Token, time.Now().Add(left).Format(time.RFC3339Nano))
 			}
-			if tc.keyLasts > 0 {
-				put("1f", tc.keyLasts, entry, max(tc.coolDown, time.Minute))
-			} else {
-				_, err = c.Delete(t.Context(), "holdfast/{"+tc.name+"}/1f")
-				require.NoError(t, err)
-			}
+			_, err = c.Delete(t.Context(), "holdfast/{"+tc.name+"}/1f")
+			require.NoError(t, err)
 			ran, err := guard.OncePer(t.Context(), newGuard(t, nodes).With(guard.TTL(5*time.Second)).Name(tc.name), time.Hour, func(context.Context) error { return nil })
 			require.NoError(t, err)
 			assert.Equal(t, tc.due, ran)
