@@ -68,7 +68,7 @@ func TestACallThatGivesUpAbandonsAnOwnerWhoseCopyWasRefused(t *testing.T) {
 func TestAWaiterTakesOverTheLeaseOfItsLateRequest(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		store := newRepeating()
-		g, holder := newGuard(t, store, guard.Backoff(retry.Constant(time.Second))), rival(t, store.Store, "x", time.Minute)
+		g, holder := newGuard(t, store, guard.WaitBy(retry.Constant(time.Second))), rival(t, store.Store, "x", time.Minute)
 		done := make(chan error)
 		go func() { done <- guard.Do(t.Context(), g.Name("x").Wait(5*time.Second), nothing) }()
 		time.Sleep(time.Second / 2)

@@ -61,7 +61,7 @@ func newQueue(c *call) *queue {
 	if c.phase == phaseAsking {
 		q.acquisition, q.requests.sent = &acquisition{opener: c, inFlight: true, silent: c.began}, 1
 	} else {
-		q.holder, q.obstacle = c, obstacleOf(&c.lease)
+		q.holder, q.obstacle = c, heldNotifying
 	}
 	return q
 }

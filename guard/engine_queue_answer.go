@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
-	"github.com/holdfast-go/holdfast/guard/internal/ticket"
 )
 
 // This file is what a queue does with an answer of the store: it records the answer, and announces it to
@@ -19,18 +18,9 @@ type obstacle int8
 const (
 	noObstacle    obstacle = iota // Nothing is known yet.
 	heldNotifying                 // The name is held, and the queue will be notified of the release.
-	heldPolling                   // The name is held on a store that has to be polled, or on a Redlock.
+	heldPolling                   // The name is held on a store that has to be polled.
 	storeDown                     // The store is unavailable.
 )
-
-// obstacleOf returns the obstacle for the calls behind a lease of this process. On a Redlock their schedules run as
-// they would behind a holder elsewhere.
-func obstacleOf(l *Lease) obstacle {
-	if l.Nodes > 0 {
-		return heldPolling
-	}
-	return heldNotifying
-}
 
 // handleAnswer records the answer to the last request, and returns what it means for the caller. ErrLost means
 // that the request has to be repeated with a new owner.
@@ -41,7 +31,7 @@ func (q *queue) handleAnswer(ctx context.Context, got grant, answer error) error
 	if err == nil {
 		*acq = acquisition{opener: acq.opener}
 		q.requests.answered = q.requests.sent
-		q.setObstacle(obstacleOf(&got.lease))
+		q.setObstacle(heldNotifying)
 		q.recordVacancy()
 		return nil
 	}
@@ -93,8 +83,7 @@ func (q *queue) recordAnswer(err error) {
 		acq.answer, acq.silent = err, time.Time{}
 		q.requests.refusals++
 		q.recordRemoteHolder()
-		followsBackoff := held.Wake == nil || ticket.IsWake(held.Wake)
-		if followsBackoff && acq.request.Queue {
+		if held.Wake == nil && acq.request.Queue {
 			q.setObstacle(heldPolling)
 		} else {
 			q.setObstacle(heldNotifying)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
+	"github.com/holdfast-go/holdfast/guard/internal/ticket"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 	"github.com/holdfast-go/holdfast/retry"
 )
@@ -144,7 +145,7 @@ func (q *queue) bookRoutine(held *HeldError) {
 	if held.RetryIn > 0 { // Nobody is notified if the holder dies.
 		q.book(now.Add(min(held.RetryIn, MaxTTL) + pauseMargin))
 	}
-	reliesOnWake := held.Wake != nil && q.obstacle == heldNotifying
+	reliesOnWake := held.Wake != nil && !ticket.IsWake(held.Wake)
 	if first.plan.poll > 0 && q.obstacle != storeDown && !reliesOnWake {
 		q.book(now.Add(first.plan.poll))
 	}
@@ -183,8 +184,8 @@ func (q *queue) bookDefault() {
 // needsPosition reports whether the store would not notify the first call, because the last refusal was for
 // a call that did not wait or that wanted another kind of lease.
 func (q *queue) needsPosition() bool {
-	held, refused := errors.AsType[*HeldError](q.acquisition.answer)
-	notifies := refused && (q.obstacle == heldNotifying || held.Wake != nil)
+	_, refused := errors.AsType[*HeldError](q.acquisition.answer)
+	notifies := refused && q.obstacle == heldNotifying
 	return notifies && q.first().queues() && !q.first().wants(q.acquisition.request)
 }
 

@@ -100,12 +100,12 @@ func TestAWaiterDecidesWhenItsWaitEnds(t *testing.T) {
 		"Backoff behind a holder that notifies": {
 			answer: errNotifyingHolder, options: []Option{Backoff(threeAttempts)}, requests: 1,
 		},
-		"Backoff behind a holder that is polled": {
-			answer: errPolledHolder, options: []Option{Backoff(threeAttempts)},
+		"WaitBy behind a holder that is polled": {
+			answer: errPolledHolder, options: []Option{WaitBy(threeAttempts)},
 			want: ErrHeld, after: twoPauses, requests: 3,
 		},
 		"an extra attempt before Wait ends a pause": {
-			answer: errPolledHolder, options: []Option{Backoff(retry.Constant(time.Hour)), Wait(time.Minute)},
+			answer: errPolledHolder, options: []Option{WaitBy(retry.Constant(time.Hour)), Wait(time.Minute)},
 			want: ErrHeld, after: time.Minute, requests: 2,
 		},
 		"no limit in an outage": {

@@ -16,8 +16,6 @@ func (w *waiter) isScheduleOver() bool {
 func (w *waiter) settleLastAttempt() error {
 	q := w.queue
 	switch {
-	case w.outlastsBackoff():
-		w.restartBackoff()
 	case w.followsExtraAttempt(): // Without that attempt the call would have waited until its limit, so it still does.
 	case q.holder != nil && !q.isReleasing():
 		return w.heldBy(q.holderState())
@@ -30,30 +28,6 @@ func (w *waiter) settleLastAttempt() error {
 		q.bookNow()
 	}
 	return nil
-}
-
-// outlastsBackoff reports whether w goes on although its Backoff has ended, because this Guard has had the
-// lock during that run of it. The call must have another bound: Wait, or the result that the holder caches.
-func (w *waiter) outlastsBackoff() bool {
-	q, all := w.queue, w.schedules
-	pollsByBackoff := q.obstacle == heldPolling && all != nil && all.waitBy == nil
-	hasOtherBound := w.wait > 0 || w.plan.caches
-	if !pollsByBackoff || !hasOtherBound {
-		return false
-	}
-	holdsNow := q.holder != nil || q.core.shared[q.name].holders > 0
-	now, before := q.requests.contention, all.forHolder.before
-	return holdsNow || now.turns > before.turns || now.permits > before.permits
-}
-
-// restartBackoff begins another run of w's schedule for a holder. It pauses first, since a run may have
-// only one attempt.
-func (w *waiter) restartBackoff() {
-	q, s := w.queue, w.schedule()
-	pause := max(coalesceWindow, w.guard.crowdPause())
-	*s = schedule{policy: s.policy, step: stepPause, attempt: time.Now().Add(pause), before: q.requests.contention}
-	s.extra = w.planExtraAttempt(s.attempt)
-	notify(w.notified)
 }
 
 // planExtraAttempt returns when to ask once more during a pause that begins now and lasts until next. That

@@ -2,11 +2,11 @@ package guard_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -14,7 +14,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
-	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -51,6 +50,9 @@ func TestACallAsksOnceMoreIfAPauseWouldOutlastItsLimit(t *testing.T) {
 		for _, obstacle := range []error{guard.ErrUnavailable, guard.ErrHeld} {
 			for limit, call := range limitedCalls {
 				for schedule, option := range map[string]func(retry.Policy) guard.Option{"Backoff": guard.Backoff, "WaitBy": guard.WaitBy} {
+					if schedule == "Backoff" && errors.Is(obstacle, guard.ErrHeld) {
+						continue // Backoff has no pauses behind a holder.
+					}
 					t.Run(fmt.Sprintf("%s/%v/%s/%s", name, obstacle, limit, schedule), func(t *testing.T) {
 						bubble(t, func(t *testing.T) {
 							store, want := blockedUntil(obstacle, row.blocked), obstacle
@@ -220,69 +222,27 @@ func TestBackoffEndsNoWaitBehindHoldersOfItsOwnGuard(t *testing.T) {
 	}
 }
 
+func TestBackoffNeitherEndsNorSlowsThePollsForAHolder(t *testing.T) {
+	const holdsFor, longestDefaultPause = time.Minute, 251 * time.Millisecond
+	for name, policy := range map[string]retry.Policy{"limited": threeTries, "slow": retry.Constant(time.Hour)} {
+		bubble(t, func(t *testing.T) {
+			store := polledStore()
+			holder := rival(t, store.Store, "a", 2*holdsFor)
+			waiting := startCall(t, newGuard(t, store, guard.Backoff(policy)).Name("a"))
+			time.Sleep(holdsFor)
+			require.NoError(t, store.Store.Release(t.Context(), holder))
+
+			end := <-waiting
+			require.NoError(t, end.err, name)
+			assert.LessOrEqual(t, end.at, holdsFor+longestDefaultPause, name)
+		})
+	}
+}
+
 func polledStore() *faults {
 	store := newFaults()
 	poll(store)
 	return store
-}
-
-func TestBackoffStillEndsAWaitThatHasNoOtherBound(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		g := newGuard(t, memoryStore(t, true), guard.Backoff(threeTries))
-		lock, err := guard.Acquire(t.Context(), g.Name("a"))
-		require.NoError(t, err)
-		(<-startCall(t, g.Name("a"))).is(t, guard.ErrHeld, threeTriesTake)
-		limitedCalls["deadline"](t, g.Name("a"), time.Minute).is(t, guard.ErrHeld, threeTriesTake)
-		require.NoError(t, lock.Release())
-		require.NoError(t, g.Close(t.Context()))
-	})
-}
-
-// contested returns a polled store, and a function with which another process takes the next turn for a time.
-func contested(base guard.Store) (store *faults, rivalHoldsFor func(time.Duration)) {
-	var rivalUntil atomic.Int64
-	store = &faults{Store: base}
-	store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
-		if time.Now().UnixNano() < rivalUntil.Load() {
-			return guard.Lease{}, &guard.HeldError{}
-		}
-		return base.Acquire(ctx, r)
-	}
-	return store, func(d time.Duration) { rivalUntil.Store(time.Now().Add(d).UnixNano()) }
-}
-
-func TestAPermitForTheCallInFrontRestartsABackoff(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		store, rivalHoldsFor := contested(memstore.New())
-		n := newGuard(t, store, guard.AtMost(1), guard.Backoff(threeTries), guard.Wait(time.Minute)).Name("a")
-		rivalHoldsFor(400 * time.Millisecond)
-		grant := store.acquire
-		store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
-			lease, err := grant(ctx, r)
-			if err == nil {
-				rivalHoldsFor(time.Second)
-			}
-			return lease, err
-		}
-		first, second := startCall(t, n), startCall(t, n)
-		require.NoError(t, (<-first).err)
-		require.NoError(t, (<-second).err)
-	})
-}
-
-func TestThePauseBeforeARestartHasAnExtraAttempt(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		store, rivalHoldsFor := contested(memoryStore(t, true))
-		g := newGuard(t, store, guard.Backoff(threeTries.Attempts(1)))
-		lock, err := guard.Acquire(t.Context(), g.Name("a"))
-		require.NoError(t, err)
-		end := startCall(t, g.Name("a").Wait(900*time.Millisecond))
-		time.Sleep(700 * time.Millisecond) // The next restart is at 750 ms.
-		rivalHoldsFor(100 * time.Millisecond)
-		require.NoError(t, lock.Release())
-		(<-end).is(t, nil, 825*time.Millisecond)
-		require.NoError(t, g.Close(t.Context()))
-	})
 }
 
 func TestBackoffEndsAnOutageAfterAHolderOfItsOwnGuard(t *testing.T) {
@@ -300,62 +260,11 @@ func TestBackoffEndsAnOutageAfterAHolderOfItsOwnGuard(t *testing.T) {
 	})
 }
 
-func TestTimeBehindAHolderOfItsOwnGuardDoesNotUseUpABackoff(t *testing.T) {
-	for name, row := range map[string]struct {
-		rivalStays time.Duration
-		want       error
-	}{"the rival leaves soon": {time.Second, nil}, "the rival stays": {time.Hour, guard.ErrHeld}} {
-		for holdFor := 10 * time.Second; holdFor < 12*time.Second; holdFor += 130 * time.Millisecond {
-			bubble(t, func(t *testing.T) {
-				store, rivalHoldsFor := contested(memoryStore(t, true))
-				g := newGuard(t, store, guard.Backoff(threeTries), guard.Wait(time.Minute))
-				lock, err := guard.Acquire(t.Context(), g.Name("a"))
-				require.NoError(t, err)
-				waiting := startCall(t, g.Name("a"))
-				time.Sleep(holdFor)
-				rivalHoldsFor(row.rivalStays)
-				require.NoError(t, lock.Release())
-
-				end := <-waiting
-				assert.ErrorIs(t, end.err, row.want, name)
-				assert.LessOrEqual(t, end.at, holdFor+2*(threeTriesTake+250*time.Millisecond), "%s: at most two more runs", name)
-				require.NoError(t, g.Close(t.Context()))
-			})
-		}
-	}
-}
-
-func TestACrowdBehindAHolderOfItsOwnGuardWakesUpRarely(t *testing.T) {
-	tier.SlowUnderRace(t)
-	bubble(t, func(t *testing.T) {
-		const waiters, seconds = 5000, 5
-		g := newGuard(t, memoryStore(t, true), guard.Backoff(threeTries.Attempts(1)), guard.Wait(time.Hour))
-		lock, err := guard.Acquire(t.Context(), g.Name("a"))
-		require.NoError(t, err)
-		ctx, cancel := context.WithCancel(t.Context())
-		var looks atomic.Int64
-		var calls sync.WaitGroup
-		for range waiters {
-			calls.Go(func() {
-				assert.ErrorIs(t, guard.Do(polledContext{ctx, &looks}, g.Name("a"), nothing), context.Canceled)
-			})
-		}
-		synctest.Wait()
-		looks.Store(0)
-		time.Sleep(seconds * time.Second)
-		assert.Less(t, looks.Load(), int64(seconds*25_000), "each of 10,000 restarts a second looks twice")
-		cancel()
-		calls.Wait()
-		require.NoError(t, lock.Release())
-		require.NoError(t, g.Close(t.Context()))
-	})
-}
-
 func TestWhenTheBackoffStopsTheLastVerdictIsReturned(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		store := newFaults()
 		poll(store)
-		g := newGuard(t, store, guard.Backoff(retry.Constant(100*time.Millisecond).Attempts(3)))
+		g := newGuard(t, store, guard.WaitBy(retry.Constant(100*time.Millisecond).Attempts(3)))
 		rival(t, store, "a", time.Hour)
 		require.ErrorIs(t, guard.Do(t.Context(), g.Name("a"), nothing), guard.ErrHeld)
 		store.acquire = func(context.Context, guard.Request) (guard.Lease, error) { return guard.Lease{}, broken() }

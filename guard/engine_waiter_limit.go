@@ -55,7 +55,7 @@ func (w *waiter) wasKeptOut() bool {
 
 // limitingSchedule returns the schedule that ends w's wait for a holder, or nil.
 func (w *waiter) limitingSchedule() *schedule {
-	if w.queue.obstacle == storeDown || w.outlastsBackoff() {
+	if w.queue.obstacle == storeDown {
 		return nil
 	}
 	return w.schedule()

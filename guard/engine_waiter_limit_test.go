@@ -63,7 +63,7 @@ func TestWhatEndsAWait(t *testing.T) {
 		"a deadline": {nil, 50 * s, 50 * s, 50 * s, 50 * s, 50 * s},
 		"NoWait":     {[]guard.Option{guard.NoWait()}, 0, 0, 0, 0, s},
 		"WaitBy":     {[]guard.Option{guard.WaitBy(slow)}, 0, slowEnds, slowEnds, slowEnds, slowEnds + 20*s},
-		"Backoff":    {[]guard.Option{guard.Backoff(threeTries)}, 0, notEnded, threeTriesTake, threeTriesTake, 30 * s},
+		"Backoff":    {[]guard.Option{guard.Backoff(threeTries)}, 0, notEnded, notEnded, threeTriesTake, 30 * s},
 		"WaitBy and Backoff": {
 			[]guard.Option{guard.WaitBy(slow), guard.Backoff(threeTries)}, 0, slowEnds, slowEnds, threeTriesTake, 30 * s,
 		},

@@ -49,9 +49,8 @@ type schedule struct {
 	attempt time.Time // The present attempt began then, or the next one will.
 	request int       // Requests from this number on answer the present attempt.
 
-	extra    time.Time  // An extra attempt interrupts the present pause then, unless it is zero.
-	hadExtra bool       // This run has made the extra attempt.
-	before   contention // It is the queue's count when this run began. Only the schedule for a holder has it.
+	extra    time.Time // An extra attempt interrupts the present pause then, unless it is zero.
+	hadExtra bool      // This run has made the extra attempt.
 }
 
 // step is what a schedule is waiting for.
@@ -96,13 +95,13 @@ func (w *waiter) schedule() *schedule {
 	}
 	policy := all.waitBy
 	if policy == nil && q.obstacle == heldPolling {
-		policy = all.backoff
+		policy = retry.Default // The queue polls by itself only for calls that have no schedules.
 	}
 	if policy == nil {
 		return nil
 	}
 	if all.forHolder == nil {
-		all.forHolder = &schedule{policy: policy, attempt: w.began, request: firstRequest, before: w.before.contention}
+		all.forHolder = &schedule{policy: policy, attempt: w.began, request: firstRequest}
 	}
 	return all.forHolder
 }

@@ -31,7 +31,7 @@ func TestWhichScheduleEndsTheWaitForAHolder(t *testing.T) {
 		"WaitBy with one attempt":  {false, []guard.Option{guard.WaitBy(threeTries.Attempts(1))}, 0, 0},
 		"WaitBy and a short Wait":  {false, []guard.Option{guard.WaitBy(threeTries), guard.Wait(time.Second)}, time.Second, time.Second},
 		"Backoff":                  {false, []guard.Option{guard.Backoff(threeTries)}, time.Minute, time.Minute},
-		"Backoff on a Redlock":     {true, []guard.Option{guard.Backoff(threeTries)}, time.Minute, threeTriesTake},
+		"Backoff on a Redlock":     {true, []guard.Option{guard.Backoff(threeTries)}, time.Minute, time.Minute},
 		"both on a Redlock":        {true, []guard.Option{guard.WaitBy(threeTries), guard.Backoff(threeTries.Attempts(1))}, threeTriesTake, threeTriesTake},
 		"the default on a Redlock": {true, nil, time.Minute, time.Minute},
 	} {
@@ -303,7 +303,7 @@ func TestABadRetryPolicyCostsItsOwnCallsOnly(t *testing.T) {
 				store := newFaults()
 				poll(store)
 				g := newGuard(t, store)
-				bad := g.Class("bad", guard.Backoff(row.policy))
+				bad := g.Class("bad", guard.WaitBy(row.policy))
 				rival(t, store, "bad/a", time.Minute)
 				good := startCall(t, g.Class("bad").Name("a"))
 				results := []error{errNotReturned, errNotReturned, errNotReturned}
@@ -358,13 +358,13 @@ func TestTheLongestPauseIsAPause(t *testing.T) {
 	})
 }
 
-func TestWithoutWakeTheBackoffPolls(t *testing.T) {
+func TestWithoutWakeTheSchedulePolls(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		store := newFaults()
 		poll(store)
 		runs := 0
 		policy := func() retry.Backoff { runs++; return retry.Constant(100 * time.Millisecond)() }
-		g := newGuard(t, store, guard.Backoff(policy))
+		g := newGuard(t, store, guard.WaitBy(policy))
 		rival(t, store.Store, "a", 950*time.Millisecond)
 		start := time.Now()
 		require.NoError(t, guard.Do(t.Context(), g.Name("a"), nothing))

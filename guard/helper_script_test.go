@@ -113,7 +113,7 @@ func (d dice) options(s script) []guard.Option {
 	switch onlyHeld := len(s.outages) == 0; {
 	case onlyHeld && d.IntN(5) == 0:
 		return []guard.Option{guard.Wait(time.Second + d.upTo(5*time.Second))}
-	case onlyHeld && !s.polled, (onlyHeld || !s.held) && d.IntN(2) == 0:
+	case onlyHeld, s.held && s.polled, !s.held && d.IntN(2) == 0:
 		return []guard.Option{guard.WaitBy(d.policy())}
 	case !onlyHeld && d.IntN(5) == 0:
 		return nil // The default gives up after 30 s of an outage.

@@ -48,8 +48,8 @@
 //
 // The manual has the limits for the TTL and for the number of competing processes. These apply too:
 //
-//   - 64 processes can queue for one name; the goroutines of a Guard share one position. Others retry with their
-//     back-off, in no order, so one of them may be passed again and again.
+//   - 64 processes can queue for one name; the goroutines of a Guard share one position. Others poll, in no
+//     order, so one of them may be passed again and again.
 //   - 16 processes can join the queue at the same moment. Others join after their pause, and later arrivals may pass them.
 //   - Processes that ask at the same moment each send a write, and the holder's requests wait behind those. Unless the
 //     TTL lasts for five commits for each of them, the first holder can lose its lease, and its release can end with

@@ -4,8 +4,8 @@ import "sync"
 
 // wakes is the set of channels on which waiters of a Redlock are notified.
 //
-// A Guard has to recognize these waiters, because a limited Backoff ends their wait and not that of other
-// notified waiters. It goes by the channel, since a wrapper may hide the store and a layer may copy the refusal.
+// A Guard has to recognize these waiters, because Remember has to poll beside the notifications to see a
+// short result. It goes by the channel, since a wrapper may hide the store and a layer may copy the refusal.
 var wakes sync.Map
 
 // NewWake returns the HeldError.Wake for a waiter of a Redlock. It has room for one notification.
