@@ -91,7 +91,7 @@ try_framework() { try_package "$1" "$2" redis.sock "${1##*/}.go" redisstore.go; 
 
 # try_command VERSION: a second run under the lock of the first must exit with 75, for "held".
 try_command() {
-	local status=0 run=("$GOBIN/holdfast" run --redis "unix://$work/redis.sock" --wait 0s installed --)
+	local status=0 run=("$GOBIN/holdfast" run --store "unix://$work/redis.sock" --wait 0s installed --)
 	go install "$module/cmd/holdfast@$1"
 	"${run[@]}" env -i "${run[@]}" /bin/sh -c : 2>run.log || status=$?
 	[ $status = 75 ] || fail "a second holdfast run exited with $status, want 75: $(cat run.log)"

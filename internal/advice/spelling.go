@@ -9,7 +9,7 @@ import (
 // spellings maps our flags and URL parameters to those of psql, mysql, redis-cli, etcdctl and kubectl. It has only
 // those whose translation does not depend on a value.
 var spellings = map[string]string{
-	"the URL of --store, as in redis://user@host:6379/0 or postgres://user@host:5432/database": "u d uri url host hostname port user username database dbname endpoints server namespace",
+	"the URL of --store, as in redis://user@host:6379/0 or postgres://user@host:5432/database": "redis u d uri url host hostname port user username database dbname endpoints server namespace",
 	"--password-file FILE": "a pass password askpass token",
 	"--password-file FILE for a password, or the URL of --store for a port": "p",
 	"--cacert FILE": "sslca sslcacerts sslrootcert tlsca certificateauthority cacert",

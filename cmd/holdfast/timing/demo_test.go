@@ -18,7 +18,7 @@ import (
 const demoWithin = 15 * time.Second
 
 func TestDemoHandlesAllOrdersWithin15Seconds(t *testing.T) {
-	for _, args := range [][]string{{"demo"}, {"demo", "--redis", "redis://" + redistest.Shared(t).Addr()}} {
+	for _, args := range [][]string{{"demo"}, {"demo", "--store", "redis://" + redistest.Shared(t).Addr()}} {
 		began := time.Now()
 		out, err := clitest.Command(args...).CombinedOutput()
 		assert.Less(t, time.Since(began), demoWithin)
@@ -39,7 +39,7 @@ func fieldsOf(out, row string) []string {
 func TestDemoOnAFrozenServerEndsWithin15Seconds(t *testing.T) {
 	s := redistest.Start(t)
 	rdb := s.Client(t)
-	cmd := clitest.Command("demo", "--redis", "redis://"+s.Addr())
+	cmd := clitest.Command("demo", "--store", "redis://"+s.Addr())
 	began := time.Now()
 	require.NoError(t, cmd.Start())
 	require.Eventually(t, func() bool { // the second pass

@@ -29,7 +29,7 @@ func TestSubcommands(t *testing.T) {
 		{"help job", []string{"help", "job"}, cli.OK, "--cron", ""},
 		{"help jobs", []string{"help", "jobs"}, cli.OK, "--forget", ""},
 		{"help show", []string{"help", "show"}, cli.OK, "--json", ""},
-		{"help demo", []string{"help", "demo"}, cli.OK, "--redis", ""},
+		{"help demo", []string{"help", "demo"}, cli.OK, "--store", ""},
 		{"help about nothing", []string{"help", "rnu"}, cli.Usage, "", "run, once, job, jobs, ls, show, watch, unlock, demo"},
 		{"nothing", nil, cli.Usage, "", "holdfast run [flags] NAME"},
 		{"a typing error", []string{"rnu", "x"}, cli.Usage, "", `unknown command "rnu"; there are check, schema, completion, run, once, job, jobs, ls, show, watch, unlock, demo, version and help`},

@@ -32,10 +32,9 @@ func output(t *testing.T, path string, args []string) string {
 func TestPasswordAtAnyPositionIsNeverPrinted(t *testing.T) {
 	addr, random, path := redistest.Start(t).Addr(), seeded.New(), filepath.Join(t.TempDir(), "output")
 	t.Setenv("HOLDFAST_STORE", addr)
-	t.Setenv("HOLDFAST_REDIS", "")
 	pieces := strings.Split("|||||/|7/|?|#|@|:|%|%41| |=|&|,|\"|\\|\n|{|\xff|é", "|")
 	piece := func() string { return pieces[random.IntN(len(pieces))] }
-	forms := []string{"redis://:%s@%s", "redis://u:%s@%s/0", "redis:/:%s@%s", "u:%s@%s", "--redis=redis://:%s@%s", "-u:%s@%s", "--password=%s%.0s", "%[2]s?password=%[1]s"}
+	forms := []string{"redis://:%s@%s", "redis://u:%s@%s/0", "redis:/:%s@%s", "u:%s@%s", "--store=redis://:%s@%s", "-u:%s@%s", "--password=%s%.0s", "%[2]s?password=%[1]s"}
 	for _, line := range []string{
 		"run -w 1 -E 3 --label l --prefix p name -- no-such-program", "once --every 1d name -- no-such-program",
 		"job --cron @daily --tz UTC name -- no-such-program", "ls --store " + addr + " --prefix p x*", "show --json --encoded name",

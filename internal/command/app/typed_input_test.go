@@ -26,7 +26,7 @@ func typedLine(t *testing.T, line string) (string, int) {
 func TestTypedInput(t *testing.T) {
 	t.Parallel()
 	addr := redistest.Start(t).Addr()
-	store := " --redis redis://" + addr
+	store := " --store redis://" + addr
 
 	t.Run("JSON keeps the name of a free lock", func(t *testing.T) {
 		for _, name := range []string{"report:daily@02:30", "img:v1@sha256:0123", "reset-password=42"} {
@@ -48,9 +48,14 @@ func TestTypedInput(t *testing.T) {
 			assert.NotEmpty(t, out, rest)
 		}
 	})
-	t.Run("the same server twice works as in a32893e", func(t *testing.T) {
+	t.Run("the same server twice is refused", func(t *testing.T) {
 		out, code := typedLine(t, "run"+store+store+" x -- true")
-		assert.Equal(t, cli.OK, code, out)
+		assert.Equal(t, cli.Usage, code, out)
+	})
+	t.Run("the flag --redis runs nothing, and gets our spelling", func(t *testing.T) {
+		out, code := typedLine(t, "run --redis "+addr+" x -- true")
+		assert.Equal(t, cli.Usage, code, out)
+		assert.Contains(t, out, "use the URL of --store")
 	})
 	t.Run("an address with a port does not become a listed name", func(t *testing.T) {
 		typedLine(t, "once --every 1h"+store+" :hush@"+addr+" -- true")

@@ -29,11 +29,8 @@ const (
 	Signalled   = 128 // plus the number of the signal
 )
 
-// EnvStore and EnvRedis are the environment variables that stand in for --store.
-const (
-	EnvStore = "HOLDFAST_STORE"
-	EnvRedis = "HOLDFAST_REDIS"
-)
+// EnvStore is the environment variable that stands in for --store.
+const EnvStore = "HOLDFAST_STORE"
 
 var warned sync.Map
 

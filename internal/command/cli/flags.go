@@ -129,7 +129,7 @@ func set(f *flag.FlagSet, def *flag.Flag, value string) error {
 	case value != "":
 	case def.Usage == File, def.Name == "schema":
 		return fmt.Errorf("--%s is empty; is a variable unset?", def.Name)
-	case def.Usage == Verbatim: // Earlier releases accept this.
+	case def.Usage == Verbatim: // An empty --prefix overrides its variable.
 		Warn("--%s is empty, so the default applies; is a variable unset?", def.Name)
 	}
 	err := f.Set(def.Name, value)

@@ -80,7 +80,7 @@ func ParsePattern(typed string) (string, error) {
 }
 
 // warnOfPadding is for text that must not be cleaned, because that would select another lock than
-// earlier releases and Go programs take for the same text.
+// Go programs take for the same text.
 func warnOfPadding(what, text string) {
 	if Clean(text) != text {
 		Warn("%s %q has white space, quotes or a byte order mark around it, which count as part of it", what, Mask(text))

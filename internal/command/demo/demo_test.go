@@ -106,7 +106,7 @@ func TestDemoOnRedisOversellsWithoutALockOnlyAndRemovesItsKeys(t *testing.T) {
 	s := redistest.Start(t)
 	rdb := s.Client(t)
 	require.NoError(t, rdb.Set(t.Context(), "somebody-elses", "v", 0).Err())
-	out, code := play(t, "--redis", "redis://"+s.Addr())
+	out, code := play(t, "--store", "redis://"+s.Addr())
 	checkProof(t, out, code)
 	assert.NotEqual(t, "0", cell(t, out, "refused by the fence", 1), "one was frozen, and woke up late")
 	assert.Equal(t, []string{"somebody-elses"}, keys(t, rdb))
@@ -115,7 +115,7 @@ func TestDemoOnRedisOversellsWithoutALockOnlyAndRemovesItsKeys(t *testing.T) {
 func TestDemoThatIsInterruptedRemovesItsKeysAndProcesses(t *testing.T) {
 	s := redistest.Start(t)
 	rdb := s.Client(t)
-	cmd := clitest.Command("demo", "--redis", "redis://"+s.Addr())
+	cmd := clitest.Command("demo", "--store", "redis://"+s.Addr())
 	require.NoError(t, cmd.Start())
 	require.Eventually(t, func() bool { // in the midst of the second pass
 		n, err := rdb.Keys(t.Context(), "holdfast-demo:*lock:*").Result()
@@ -134,7 +134,7 @@ func TestDemoThatIsInterruptedRemovesItsKeysAndProcesses(t *testing.T) {
 func TestReplicasEndWhenTheDemoIsKilled(t *testing.T) {
 	s := redistest.Start(t)
 	rdb := s.Client(t)
-	cmd := clitest.Command("demo", "--redis", "redis://"+s.Addr())
+	cmd := clitest.Command("demo", "--store", "redis://"+s.Addr())
 	require.NoError(t, cmd.Start())
 	require.Eventually(t, func() bool { return len(keys(t, rdb)) > 0 }, soon, tick)
 	require.NoError(t, cmd.Process.Kill())
@@ -180,13 +180,13 @@ func TestReplicaStopsWhenItsInputEnds(t *testing.T) {
 func TestDemoSaysThatRedisCannotBeAsked(t *testing.T) {
 	s := redistest.Start(t)
 	s.Stop()
-	out, code := play(t, "--redis", "redis://"+s.Addr())
+	out, code := play(t, "--store", "redis://"+s.Addr())
 	assert.Equal(t, cli.Unavailable, code)
 	assert.Contains(t, out, "refused")
 }
 
 func TestDemoRefusesWhatItDoesNotKnow(t *testing.T) {
-	for _, args := range [][]string{{"now"}, {"--rounds", "2"}, {"--redis", "http://localhost"}} {
+	for _, args := range [][]string{{"now"}, {"--rounds", "2"}, {"--store", "http://localhost"}} {
 		out, code := play(t, args...)
 		assert.Equal(t, cli.Usage, code, "%v: %s", args, out)
 	}

@@ -28,7 +28,7 @@ func newShelf(t *testing.T) *shelf {
 	s, prefix := redistest.Shared(t), redistest.Unique(t)+":"
 	store, err := redisstore.New(s.Client(t), redisstore.Prefix(prefix))
 	require.NoError(t, err)
-	return &shelf{t, store, []string{"--redis", s.Addr(), "--prefix", prefix}}
+	return &shelf{t, store, []string{"--store", s.Addr(), "--prefix", prefix}}
 }
 
 // hold takes a name for a minute.

@@ -213,16 +213,16 @@ func TestUsageAndTrouble(t *testing.T) {
 		args, says string
 		code       int
 	}{
-		{"show --redis " + addr, "name of the lock is missing", cli.Usage},
-		{"show a b --redis " + addr, "more than one name", cli.Usage},
-		{"ls a b --redis " + addr, "more than one pattern", cli.Usage},
-		{"unlock a --redis " + addr, "--token is missing", cli.Usage},
-		{"show a --token 1 --redis " + addr, "not defined: -token", cli.Usage},
-		{"show a", "HOLDFAST_REDIS", cli.Usage},
-		{"show a --redis " + down.Addr(), "refused", cli.Unavailable},
-		{"ls --redis " + down.Addr(), "refused", cli.Unavailable},
-		{"watch a --redis " + down.Addr(), "refused", cli.Unavailable},
-		{"unlock a --token 1 --redis " + down.Addr(), "refused", cli.Unavailable},
+		{"show --store " + addr, "name of the lock is missing", cli.Usage},
+		{"show a b --store " + addr, "more than one name", cli.Usage},
+		{"ls a b --store " + addr, "more than one pattern", cli.Usage},
+		{"unlock a --store " + addr, "--token is missing", cli.Usage},
+		{"show a --token 1 --store " + addr, "not defined: -token", cli.Usage},
+		{"show a", "HOLDFAST_STORE", cli.Usage},
+		{"show a --store " + down.Addr(), "refused", cli.Unavailable},
+		{"ls --store " + down.Addr(), "refused", cli.Unavailable},
+		{"watch a --store " + down.Addr(), "refused", cli.Unavailable},
+		{"unlock a --token 1 --store " + down.Addr(), "refused", cli.Unavailable},
 	} {
 		code, out, says := run(strings.Fields(tc.args)...)
 		assert.Equal(t, tc.code, code, tc.args)

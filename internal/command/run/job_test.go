@@ -70,7 +70,7 @@ func (f fleet) start(command []string, flags ...string) replica {
 	defer w.Close()
 	p.Args[1], p.Stdout, p.SysProcAttr = "job", w, &syscall.SysProcAttr{Setsid: true}
 	// A garbage collection would hide leaked descriptors.
-	p.Env = append(p.Env, "TZ=Asia/Tokyo", "GOGC=off", "SELF="+p.Path, "HOLDFAST_REDIS="+redistest.Shared(f.t).Addr())
+	p.Env = append(p.Env, "TZ=Asia/Tokyo", "GOGC=off", "SELF="+p.Path, "HOLDFAST_STORE="+redistest.Shared(f.t).Addr())
 	input, err := p.StdinPipe()
 	require.NoError(f.t, err)
 	f.t.Cleanup(func() { input.Close(); out.Close() })
@@ -232,7 +232,7 @@ func TestJobHasZonesBuiltIn(t *testing.T) {
 func TestJobTerminatedInAnOutageCountsAsInterrupted(t *testing.T) {
 	f := newFleet(t)
 	link := redistest.NewProxy(t, redistest.Shared(t).Addr())
-	p := f.shell("trap 'echo terminated; exit 0' TERM; "+blocks, f.once("--ttl=4s", "--redis", link.Addr())...)
+	p := f.shell("trap 'echo terminated; exit 0' TERM; "+blocks, f.once("--ttl=4s", "--store", link.Addr())...)
 	p.next()
 	link.Stall()
 	// On a busy machine the command may be killed before it prints, so the outage has an end of its own.

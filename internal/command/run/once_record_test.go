@@ -18,7 +18,7 @@ import (
 
 func shown(t *testing.T, s *redistest.Server, name string) string {
 	t.Helper()
-	out, err := clitest.Command("show", "--redis", s.Addr(), name).CombinedOutput()
+	out, err := clitest.Command("show", "--store", s.Addr(), name).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return string(out)
 }
@@ -27,7 +27,7 @@ func shown(t *testing.T, s *redistest.Server, name string) string {
 func longJob(t *testing.T, addr, name, ttl string) (p *clitest.Process, input io.Closer) {
 	t.Helper()
 	l := clitest.Listen(t)
-	args := []string{"--redis", addr, "--every=24h", "--label=pod-1", "--ttl", ttl, name}
+	args := []string{"--store", addr, "--every=24h", "--label=pod-1", "--ttl", ttl, name}
 	p = clitest.Prepare(t, append(args, l.Shell("echo up >&9; exec cat")...)...)
 	p.Args[1] = "once"
 	input, err := p.StdinPipe()

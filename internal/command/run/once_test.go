@@ -59,7 +59,7 @@ func TestOnceIsOtherwiseAsRun(t *testing.T) {
 		"--every 1s x":             "must follow",
 		"--every 1s --wait 1s x":   "not defined: -wait",
 		"--every 9000h x -- true":  "want 1s to 8784h",
-		"--every 1h x -- true":     "HOLDFAST_REDIS",
+		"--every 1h x -- true":     "HOLDFAST_STORE",
 		"--every 1h x -- notthere": "notthere",
 	} {
 		p := once(t, strings.Fields(args)...)

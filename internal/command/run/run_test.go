@@ -56,16 +56,16 @@ func TestUsageIsExplained(t *testing.T) {
 		{"want 1s to 24h", "--ttl 24h1s x -- true"},
 		{"want 0 to 255", "--conflict-exit 256 x -- true"},
 		{"part 2 is empty", "a/ -- true"},
-		{"HOLDFAST_REDIS", "x -- true"},
-		{"invalid URL scheme", "--redis http://localhost x -- true"},
-		{`--prefix "{}": want`, "--redis redis://localhost --prefix {} x -- true"},
-		{`--label "\x01": want`, "--redis redis://localhost --label \x01 x -- true"},
+		{"HOLDFAST_STORE", "x -- true"},
+		{"invalid URL scheme", "--store http://localhost x -- true"},
+		{`--prefix "{}": want`, "--store redis://localhost --prefix {} x -- true"},
+		{`--label "\x01": want`, "--store redis://localhost --label \x01 x -- true"},
 	} {
 		p := clitest.Begin(t, strings.Fields(tc.args)...)
 		assert.Equal(t, cli.Usage, p.End(), tc.args)
 		assert.Contains(t, p.Err.String(), tc.says, tc.args)
 	}
-	p := clitest.Begin(t, "--redis", "redis://user:se%cret@localhost", "x", "--", "true")
+	p := clitest.Begin(t, "--store", "redis://user:se%cret@localhost", "x", "--", "true")
 	assert.Equal(t, cli.Usage, p.End())
 	assert.NotContains(t, p.Err.String(), "cret", "the password")
 
@@ -77,7 +77,7 @@ func TestUsageIsExplained(t *testing.T) {
 
 func TestServerIsTakenFromTheEnvironment(t *testing.T) {
 	cmd := clitest.Command("run", redistest.Unique(t), "--", "true")
-	cmd.Env = append(cmd.Env, cli.EnvRedis+"=redis://"+redistest.Shared(t).Addr())
+	cmd.Env = append(cmd.Env, cli.EnvStore+"=redis://"+redistest.Shared(t).Addr())
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, string(out))
 }

@@ -11,7 +11,7 @@ import (
 // Args returns the flags that select the same store, as pairs of name and value. They contain no password.
 func (c *Config) Args() (args [][2]string) {
 	for _, u := range c.URLs {
-		args = append(args, [2]string{c.urlFlag, c.withoutPassword(u)})
+		args = append(args, [2]string{"store", c.withoutPassword(u)})
 	}
 	args = append(args, [2]string{"prefix", cli.MaskAddress(c.Prefix)}, [2]string{"schema", c.Schema})
 	for _, file := range c.Files.flags() {

@@ -2,12 +2,10 @@ package stores
 
 import (
 	"cmp"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/holdfast-go/holdfast/internal/command/cli"
@@ -16,7 +14,7 @@ import (
 // Help describes the flags of [Config.Flags].
 const Help = `
 The store:
-  --store URL   default $HOLDFAST_STORE; also called --redis and $HOLDFAST_REDIS
+  --store URL   default $HOLDFAST_STORE
       Redis, Valkey  host:port, redis://[user:password@]host[:port][/db], unix:///path,
                      rediss:// for TLS. With ?replicas=N, the replicas confirm each lock
                      within &replica_timeout=300ms. N must be the number of all of them.
@@ -44,16 +42,11 @@ type Config struct {
 	URLs           []string
 	Prefix, Schema string
 	Files          Files
-
-	urlFlag    string // store or redis, whichever was used
-	emptyRedis bool
 }
 
 // Flags defines the flags that every verb has.
 func (c *Config) Flags(f *flag.FlagSet) {
-	for _, name := range []string{"store", "redis"} {
-		f.Func(name, cli.URL, func(value string) error { return c.add(name, value) })
-	}
+	f.Func("store", cli.URL, c.add)
 	f.StringVar(&c.Prefix, "prefix", Variable("prefix"), cli.Verbatim)
 	f.StringVar(&c.Schema, "schema", Variable("schema"), "")
 	for _, file := range c.Files.flags() {
@@ -63,33 +56,20 @@ func (c *Config) Flags(f *flag.FlagSet) {
 
 // add checks a URL at once. If a shell has split it at a space in the password, the next
 // arguments must not get as far as a message of their own.
-func (c *Config) add(name, value string) error {
-	if c.urlFlag != "" && c.urlFlag != name {
-		return errors.New("--store and --redis exclude each other")
-	}
-	c.urlFlag = name
-	if name == "redis" && value == "" { // Earlier releases take this for no flag.
-		c.emptyRedis = true
-		return nil
-	}
+func (c *Config) add(value string) error {
 	c.URLs = append(c.URLs, splitURLs(value)...)
 	if _, err := parseAll(c.URLs); err != nil {
-		return fmt.Errorf("--%s: %w", name, err)
+		return fmt.Errorf("--store: %w", err)
 	}
 	return nil
 }
 
 func (c *Config) readEnvironment() error {
-	store, old := cli.Clean(os.Getenv(cli.EnvStore)), cli.Clean(os.Getenv(cli.EnvRedis))
-	switch {
-	case store == "" && old == "":
-		return fmt.Errorf("no store given: use --store URL, or set %s or %s", cli.EnvStore, cli.EnvRedis)
-	case store != "" && old != "" && store != old: // An earlier release would lock elsewhere.
-		return fmt.Errorf("%s and %s differ: unset one, or use --store", cli.EnvStore, cli.EnvRedis)
-	case c.emptyRedis:
-		cli.Warn("--redis is empty, so the store is taken from the environment")
+	store := cli.Clean(os.Getenv(cli.EnvStore))
+	if store == "" {
+		return fmt.Errorf("no store given: use --store URL, or set %s", cli.EnvStore)
 	}
-	c.URLs = splitURLs(cmp.Or(store, old))
+	c.URLs = splitURLs(store)
 	for _, file := range c.Files.flags() {
 		*file.path = cmp.Or(*file.path, Variable(file.name))
 		if _, set := os.LookupEnv(variableOf(file.name)); set && *file.path == "" {
@@ -120,7 +100,7 @@ var passwordVariable = regexp.MustCompile(`_(PASSWORD|PWD|AUTH|USER)$`)
 func (c *Config) warnOfIgnored(a Address) {
 	for _, file := range c.Files.flags() {
 		if *file.path == "" && Variable(file.name) != "" {
-			cli.Warn("%s is ignored beside --%s; pass --%s, or put the URL in %s", variableOf(file.name), cmp.Or(c.urlFlag, "store"), file.name, cli.EnvStore)
+			cli.Warn("%s is ignored beside --store; pass --%s, or put the URL in %s", variableOf(file.name), file.name, cli.EnvStore)
 		}
 	}
 	for variable := range strings.FieldsSeq("HOLDFAST_PASSWORD " + a.driver.variables) {
@@ -138,12 +118,6 @@ func Open(c Config) (*Store, error) {
 		if err := c.readEnvironment(); err != nil {
 			return nil, err
 		}
-	} else if c.emptyRedis {
-		return nil, errors.New("one --redis of several is empty; is a variable unset?")
-	}
-	if one := slices.Compact(slices.Clone(c.URLs)); len(one) == 1 && len(c.URLs) > 1 {
-		cli.Warn("all URLs are the same, so this is one server and no Redlock")
-		c.URLs = one
 	}
 	addresses, err := parseAll(c.URLs)
 	if err != nil {

@@ -21,21 +21,16 @@ func (saver) ListSaved(_ context.Context, each func(string, guard.Saved) bool) e
 	return nil
 }
 
-type jobLister struct{ saver }
-
-func (jobLister) ListJobs(_ context.Context, each func(string, guard.Saved) bool) error {
+func (saver) ListJobs(_ context.Context, each func(string, guard.Saved) bool) error {
 	each("only jobs", guard.Saved{})
 	return nil
 }
 
-// The command may be built with a released etcdstore, which has no ListJobs.
-func TestDeferredListsJobsWithWhatItsBackendOffers(t *testing.T) {
-	for want, backend := range map[string]stores.Backend{"all values": saver{}, "only jobs": jobLister{}} {
-		d := stores.Deferred{Connect: func() (stores.Backend, error) { return backend, nil }}
-		var got string
-		require.NoError(t, d.ListJobs(t.Context(), func(name string, _ guard.Saved) bool { got = name; return true }))
-		assert.Equal(t, want, got)
-	}
+func TestDeferredLetsItsBackendSelectTheJobs(t *testing.T) {
+	d := stores.Deferred{Connect: func() (stores.Backend, error) { return saver{}, nil }}
+	var got string
+	require.NoError(t, d.ListJobs(t.Context(), func(name string, _ guard.Saved) bool { got = name; return true }))
+	assert.Equal(t, "only jobs", got)
 }
 
 type sharded struct{ saver }

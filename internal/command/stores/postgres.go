@@ -88,7 +88,7 @@ var (
 	withPort        = regexp.MustCompile(`:\d+$`)
 )
 
-// postgresURL escapes what earlier releases accept as it is, and pgx would misread: "@" in a password, and
+// postgresURL escapes what pgx would misread as it was typed: "@" in a password, and
 // spaces and "=" in a value. The parameter without is left out.
 func postgresURL(a Address, without string) string {
 	escape := func(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }

@@ -36,7 +36,7 @@ func TestAdvisedCommandsReachTheRedisOfTheFlags(t *testing.T) {
 
 	for _, flags := range []string{
 		`--store "redis://$R/1?dial_timeout=9s&read_timeout=9s" --prefix shop:`,
-		`--redis=redis://$R/2 --prefix ''`,
+		`--store=redis://$R/2 --prefix ''`,
 		`--store redis://app@$R/3 --password-file "$FILE"`,
 		`--store redis://app:hush@$R/4`,
 	} {

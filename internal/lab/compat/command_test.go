@@ -126,7 +126,7 @@ func commandEnvironment(t *testing.T, v version) []string {
 	takeLocks(t, server)
 	return []string{
 		"PATH=" + bin + ":" + os.Getenv("PATH"),
-		"HOLDFAST_REDIS=" + server.Addr(), "REDIS=" + server.Addr(), "REFUSING=" + refusing.Addr(), "DOWN=" + down.Addr(),
+		"HOLDFAST_STORE=" + server.Addr(), "REDIS=" + server.Addr(), "REFUSING=" + refusing.Addr(), "DOWN=" + down.Addr(),
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 func TestOnlyTheSettingsOfStoresAreUnset(t *testing.T) {
 	stays := map[string]bool{
-		"HOLDFAST_REDIS": false, "HOLDFAST_PREFIX": false, "REDISCLI_AUTH": false, "PGSSLMODE": false,
+		"HOLDFAST_STORE": false, "HOLDFAST_PREFIX": false, "REDISCLI_AUTH": false, "PGSSLMODE": false,
 		"HOLDFAST_REDIS_SERVER": true, "HOLDFAST_TEST_LONG": true, "HOLDFAST_TEST_STRICT": true, "GPG_TTY": true,
 	}
 	for name := range stays {
