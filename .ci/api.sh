@@ -1,24 +1,13 @@
 #!/usr/bin/env bash
-# Fails if the API of a public module has changed incompatibly:
-#
-#	.ci/api.sh        since the newest release in internal/lab/compat/releases.txt
-#	.ci/api.sh all    since any release in that file, or since cf3c786
-#
-# What a32893e changed of cf3c786 is listed in .ci/api/cf3c786.txt and explained in docs/upgrading.md.
+# Fails if the API of a public module has changed incompatibly since a release in
+# internal/lab/compat/releases.txt, except as .ci/api/RELEASE.txt lists. It also fails for a deprecated
+# name, since what only old programs need is removed.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . .ci/lib.sh
 
 apidiff=golang.org/x/exp/cmd/apidiff@v0.0.0-20261211212107-2c960c75c82f
 releases=$(grep '^[^#]' internal/lab/compat/releases.txt)
-case ${1:-newest} in
-newest) releases=$(tail -n 1 <<<"$releases") ;;
-all) releases="cf3c786 $releases" ;;
-*)
-	echo "usage: .ci/api.sh [all]" >&2
-	exit 2
-	;;
-esac
 
 for release in $releases; do
 	if ! git cat-file -e "$release^{commit}"; then
@@ -26,6 +15,11 @@ for release in $releases; do
 		exit 1
 	fi
 done
+
+if git grep -nE '//[[:space:]]*Deprecated:' -- '*.go' ':!*.pb.go' >&2; then
+	echo "api: remove these names instead of deprecating them, and list the removals in .ci/api" >&2
+	exit 1
+fi
 
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT

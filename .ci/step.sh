@@ -36,7 +36,7 @@ lint() { each_module go run "$golangci" run --config "$PWD/.golangci.yml" ./...;
 
 workflow() { bash .ci/workflow.sh; }
 
-api() { bash .ci/api.sh "$1"; }
+api() { bash .ci/api.sh; }
 
 installs() { bash .ci/install.sh; }
 

@@ -30,7 +30,7 @@ func (r *replica) awaitHolder(other *replica) {
 func TestAHolderLearnsThatItKeptAReleaseWaiting(t *testing.T) {
 	doObserved := protocol.Request{Op: protocol.DoObserved}
 	doObservedAlone := protocol.Request{Op: protocol.DoObserved, Name: []string{"uncontended"}}
-	eachReleaseSince(t, "0f7a972", func(t *testing.T, old version) { // Earlier releases poll on a Redlock.
+	eachRelease(t, func(t *testing.T, old version) {
 		for _, s := range []store{startRedis(t), startRedlock(t)} {
 			p := startPair(t, s, current, old)
 			assert.Zero(t, p.leave(p.a.enter(doObservedAlone)).Count, "%v without a waiter", s)

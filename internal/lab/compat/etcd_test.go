@@ -10,7 +10,6 @@ import (
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
 )
 
-// Replica a is the release, which may know neither permits nor floors on etcd.
 func TestReleasesRespectPermitsAndFloorsOnEtcd(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old version) {
 		s := startEtcd(t)

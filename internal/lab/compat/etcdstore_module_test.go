@@ -1,7 +1,6 @@
 package compat_test
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -22,12 +21,8 @@ func TestReleasedEtcdstoreBuildsAndTidiesWithTheCurrentMainModule(t *testing.T) 
 		run(t, "go", "-C", dir, "mod", "init", "service")
 		run(t, "go", "-C", dir, "mod", "edit", "-require", etcdstore+"@v0.0.0",
 			"-replace", etcdstore+"="+released, "-replace", module+"="+today)
-		packages := []string{"."}
-		if _, err := os.Stat(released + "/cmd/holdfast"); err == nil { // The first release has no command.
-			run(t, "go", "-C", dir, "mod", "edit", "-tool", etcdstore+"/cmd/holdfast")
-			packages = append(packages, "tool")
-		}
+		run(t, "go", "-C", dir, "mod", "edit", "-tool", etcdstore+"/cmd/holdfast")
 		run(t, "go", "-C", dir, "mod", "tidy")
-		run(t, "go", append([]string{"-C", dir, "build", "-buildvcs=false", noDebugInfo, "-o", dir}, packages...)...)
+		run(t, "go", "-C", dir, "build", "-buildvcs=false", noDebugInfo, "-o", dir, ".", "tool")
 	})
 }

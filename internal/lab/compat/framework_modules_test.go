@@ -1,7 +1,6 @@
 package compat_test
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -16,9 +15,6 @@ func TestEachModuleForAFrameworkBuildsAndTidiesWithTheCurrentMainModule(t *testi
 		for _, v := range append(releases(t), current) {
 			source, err := filepath.Abs(v.source(t) + "/middleware/" + name)
 			require.NoError(t, err)
-			if _, err := os.Stat(source); err != nil && v != current { // The module is newer than this release.
-				continue
-			}
 			t.Run(name+"/"+string(v), func(t *testing.T) {
 				dir, fixtures, path := t.TempDir(), filepath.Join(today, ".ci/testdata/install"), module+"/middleware/"+name
 				run(t, "cp", fixtures+"/"+name+".go", fixtures+"/redisstore.go", source+"/go.sum", dir)

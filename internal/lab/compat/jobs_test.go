@@ -39,80 +39,47 @@ func jobsDueAtOnce(t *testing.T, p *pair) {
 	}
 }
 
-// bothRecord reports whether both replicas keep a record of OncePer's runs, which a32893e does not.
-func (p *pair) bothRecord() bool { return p.a.label != "a32893e" && p.b.label != "a32893e" }
-
-// crashInRun kills a in its run of the hourly job. Between releases with records only the record
-// proves a run, and it is saved just after the run has begun. Once b skips, it is there.
+// crashInRun kills a in its run of the hourly job. Only the record proves a run, and it is saved just
+// after the run has begun. Once b skips, it is there.
 func (p *pair) crashInRun() {
-	if p.bothRecord() {
-		require.False(p.t, p.b.call(hourly).Entered, "the job runs twice at once")
-	}
+	require.False(p.t, p.b.call(hourly).Entered, "the job runs twice at once")
 	p.a.kill()
 }
 
-// jobChangesHands has b run a job after a. A release without records leaves that of the earlier
-// run in place, which must not make its own run look outdated.
+// jobChangesHands has b run a job after a.
 func jobChangesHands(t *testing.T, p *pair) {
 	brief := protocol.Request{Op: protocol.OncePer, Period: 100 * time.Millisecond}
 	p.leave(p.a.enter(brief))
-	next := hourly
-	if p.bothRecord() { // A longer period would count from the recorded run.
-		next = brief
-	}
 	var run protocol.Event
 	poll(t, "the job runs again", func() bool {
-		run = p.b.call(next)
+		run = p.b.call(brief)
 		return run.Entered
 	})
 	p.bothSkip(hourly)
 	p.leave(run)
-	if !p.bothRecord() {
-		p.bothSkip(hourly)
-		return
-	}
-	// Releases up to 2c0bf31 take a cool-down that expires during their call for an unlock, so only
-	// the current code is asked around that moment.
-	p.currentSkipsUntilHourlyCoolDown()
+	p.skipsUntilHourlyCoolDown()
 	p.bothSkip(hourly)
 	recordAloneStopsARun(t, p, brief.Period)
 }
 
-// currentSkipsUntilHourlyCoolDown calls the hourly job before, at and after the end of a shorter
+// skipsUntilHourlyCoolDown calls the hourly job before, at and after the end of a shorter
 // cool-down, until one of these calls has replaced it.
-func (p *pair) currentSkipsUntilHourlyCoolDown() {
-	r := p.a
-	if r.label != string(current) {
-		r = p.b
-	}
+func (p *pair) skipsUntilHourlyCoolDown() {
 	poll(p.t, "the longer period has its cool-down", func() bool {
-		require.False(p.t, r.call(hourly).Entered, "%s ran the job again", r.label)
-		return r.call(inspect).RetryIn > hourly.Period/2
+		require.False(p.t, p.a.call(hourly).Entered, "%s ran the job again", p.a.label)
+		return p.a.call(inspect).RetryIn > hourly.Period/2
 	})
 }
 
 // recordAloneStopsARun checks that replica a skips an hourly job whose name is free, because replica b
-// has run it with a shorter period. A released replica misjudges the end of the cool-down by as much
-// as its call takes, so its run proves nothing if that call took longer than the name had been free.
+// has run it with a shorter period.
 func recordAloneStopsARun(t *testing.T, p *pair, shorter time.Duration) {
-	const freeFor = 200 * time.Millisecond
-	for round := range 5 {
-		job := p.job(round)
-		p.leave(p.b.enter(protocol.Request{Op: protocol.OncePer, Name: job.Name, Period: shorter}))
-		poll(t, "the cool-down has expired", func() bool {
-			return len(p.a.call(protocol.Request{Op: protocol.Inspect, Name: job.Name}).Holders) == 0
-		})
-		time.Sleep(freeFor)
-
-		called := time.Now()
-		if !p.a.call(job).Entered {
-			p.bothSkip(job)
-			return
-		}
-		inconclusive := p.a.label != string(current) && time.Since(called) > freeFor
-		require.True(t, inconclusive, "%s ran the job again", p.a.label)
-	}
-	t.Errorf("%s ran the job again in every round", p.a.label)
+	job := p.job("shorter")
+	p.leave(p.b.enter(protocol.Request{Op: protocol.OncePer, Name: job.Name, Period: shorter}))
+	poll(t, "the cool-down has expired", func() bool {
+		return len(p.a.call(protocol.Request{Op: protocol.Inspect, Name: job.Name}).Holders) == 0
+	})
+	p.bothSkip(job)
 }
 
 func TestNoJobRunsTwiceAcrossThePostgresMigration(t *testing.T) {

@@ -17,8 +17,6 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/kubeserver"
 )
 
-const firstKubernetes version = "721cc7e"
-
 func TestKubernetesIsSharedWithReleases(t *testing.T) {
 	server := kubeserver.Use(t)
 	target, err := url.Parse(server.URL)
@@ -30,7 +28,7 @@ func TestKubernetesIsSharedWithReleases(t *testing.T) {
 	s := store{"kubernetes", front.URL}
 	// The other scenarios need a queue.
 	scenarios := slices.Concat(exclusion, jobs, []scenario{{"remembered value expires", expires(protocol.Remember)}})
-	eachReleaseSince(t, firstKubernetes, func(t *testing.T, old version) {
+	eachRelease(t, func(t *testing.T, old version) {
 		mix(t, s, old, scenarios)
 		t.Run("freezes and kills", func(t *testing.T) { countUnderFaults(t, s, old, current) })
 	})

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
-	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
 var (
@@ -72,21 +71,12 @@ func mix(t *testing.T, s store, old version, scenarios []scenario) {
 }
 
 func eachRelease(t *testing.T, test func(t *testing.T, old version)) {
-	eachReleaseSince(t, allReleases(t)[0], test)
-}
-
-func eachReleaseSince(t *testing.T, first version, test func(t *testing.T, old version)) {
-	for _, old := range releasesSince(t, first) {
+	for _, old := range releases(t) {
 		t.Run(string(old), func(t *testing.T) {
 			old.source(t) // A missing release fails once, not in every scenario.
 			test(t, old)
 		})
 	}
-}
-
-func TestRedisIsSharedWithTheFirstRelease(t *testing.T) {
-	tier.ReleaseOnly(t, needsOldRelease)
-	mix(t, startRedis(t), firstRelease, exclusion)
 }
 
 func TestRedisIsSharedWithReleases(t *testing.T) {
@@ -117,7 +107,7 @@ func TestPostgresMigrationPreservesWhatIsInUse(t *testing.T) {
 		later := p.a.enter(do)
 		assert.False(t, p.a.call(write(later)).Stale)
 		p.leave(later)
-		migrateInUse(t, p)
+		migrateInUse(t, p, p.b)
 		for _, r := range []*replica{p.a, p.b} {
 			assert.True(t, r.call(write(earlier)).Stale, "%s accepted a stale token", r.label)
 		}
@@ -125,15 +115,15 @@ func TestPostgresMigrationPreservesWhatIsInUse(t *testing.T) {
 }
 
 // migrateInUse has b migrate the tables, while they have a holder, a waiter, a cool-down and a cached result.
-func migrateInUse(t *testing.T, p *pair) {
+func migrateInUse(t *testing.T, p *pair, waiting *replica) {
 	t.Helper()
 	job := protocol.Request{Op: protocol.OncePer, Name: []string{"job"}, Period: time.Hour}
 	cached := protocol.Request{Op: protocol.Remember, Name: []string{"cached"}, Period: time.Hour, Value: value}
 	p.leave(p.a.enter(job))
 	p.leave(p.a.enter(cached))
 	holder := p.a.enter(do)
-	waiter := p.b.start(do)
-	p.a.awaitQueued(p.b)
+	waiter := waiting.start(do)
+	p.a.awaitQueued(waiting)
 
 	p.b.call(migrate)
 	p.b.call(migrate) // Every deployment may apply the schema again.

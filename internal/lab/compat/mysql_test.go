@@ -19,19 +19,12 @@ import (
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
 	"github.com/holdfast-go/holdfast/internal/testenv/mysqlserver"
 	"github.com/holdfast-go/holdfast/internal/testenv/sqltest"
-	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
-
-// firstMySQL is the release whose table has no inbox.
-const firstMySQL version = "721cc7e"
-
-// firstInbox is the release that added the inbox.
-const firstInbox version = "3564f4d"
 
 var onMySQL = slices.Concat(everyStore, []scenario{{"semaphore", semaphore}, {"shared lock", sharedLock}})
 
-func TestMySQLIsSharedWithLaterReleases(t *testing.T) {
-	eachReleaseSince(t, firstInbox, func(t *testing.T, old version) {
+func TestMySQLIsSharedWithReleases(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old version) {
 		s := store{"mysql", mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync).DSN()}
 		newPair(t).startReplica(s, old).call(migrate)
 		mix(t, s, old, onMySQL)
@@ -39,40 +32,21 @@ func TestMySQLIsSharedWithLaterReleases(t *testing.T) {
 	})
 }
 
-func TestMySQLIsSharedWithItsFirstRelease(t *testing.T) {
-	tier.ReleaseOnly(t, needsOldRelease)
-	current.replicaBinary(t) // Parallel tests must not build them.
-	firstMySQL.replicaBinary(t)
-	for _, flavor := range []mysqlserver.Flavor{mysqlserver.MariaDB, mysqlserver.MySQL} {
-		t.Run(string(flavor), func(t *testing.T) {
-			t.Parallel()
-			s := store{"mysql", mysqlserver.Use(t, flavor, mysqlserver.NoSync).DSN()}
-			for _, step := range []struct {
-				name    string
-				schemas []version
-			}{{"old schema", []version{firstMySQL}}, {"migrated schema", []version{firstMySQL, current, firstMySQL}}} {
-				t.Run(step.name, func(t *testing.T) {
-					for _, v := range step.schemas {
-						newPair(t).startReplica(s, v).call(migrate)
-					}
-					mix(t, s, firstMySQL, onMySQL)
-					t.Run("freezes and kills", func(t *testing.T) { countUnderFaults(t, s, firstMySQL, current) })
-				})
-			}
-			t.Run("the migration preserves what is in use", func(t *testing.T) {
-				sqltest.Open(t, "mysql", s.address, "DROP TABLE holdfast")
-				p := startPair(t, s, firstMySQL, current)
-				p.a.call(migrate)
-				migrateInUse(t, p)
-			})
-		})
-	}
+// The release works without the column inbox, and today's code does not. So an upgrade may have to migrate under its locks.
+func TestMySQLMigrationPreservesWhatAReleaseHasInUse(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old version) {
+		s := store{"mysql", mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync).DSN()}
+		p := startPair(t, s, old, current)
+		p.a.call(migrate)
+		sqltest.Open(t, "mysql", s.address, "ALTER TABLE holdfast DROP COLUMN inbox")
+		migrateInUse(t, p, p.startReplica(s, old))
+	})
 }
 
 // A creation that carries a grant relies on each release keeping a row for longer than the creation may be late.
 // The parameter timestamp sets the clock of a session.
 func TestALateCreationOnMySQLGrantsNoOldTokenBesideReleases(t *testing.T) {
-	eachReleaseSince(t, firstMySQL, func(t *testing.T, old version) {
+	eachRelease(t, func(t *testing.T, old version) {
 		dsn := mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync).DSN()
 		start := time.Date(2030, 1, 1, 0, 59, 59, 0, time.UTC) // A row from the end of an hour is swept soonest.
 		after := func(elapsed time.Duration) string { return fmt.Sprint(dsn, "?timestamp=", start.Add(elapsed).Unix()) }

@@ -14,9 +14,6 @@ import (
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
 )
 
-// firstJobs is the release that added package job.
-const firstJobs version = "721cc7e"
-
 // ownName returns the name of a request on the pair's Redis, for calls by the test itself.
 func (p *pair) ownName(req protocol.Request) guard.Name {
 	p.t.Helper()
@@ -30,7 +27,7 @@ func (p *pair) ownName(req protocol.Request) guard.Name {
 }
 
 func TestNoDueTimeRunsTwiceBesideAReleaseWithAnotherSchedule(t *testing.T) {
-	eachReleaseSince(t, firstJobs, noDueTimeRunsTwice)
+	eachRelease(t, noDueTimeRunsTwice)
 }
 
 func noDueTimeRunsTwice(t *testing.T, old version) {
@@ -60,7 +57,7 @@ func (d dailyFrom) Next(t time.Time) time.Time {
 }
 
 func TestANewScheduleDoesNotRepeatADueTimeThatAReleaseHasRun(t *testing.T) {
-	eachReleaseSince(t, firstJobs, newScheduleRepeatsNothing)
+	eachRelease(t, newScheduleRepeatsNothing)
 }
 
 func newScheduleRepeatsNothing(t *testing.T, old version) {

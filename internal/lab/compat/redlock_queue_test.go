@@ -14,7 +14,7 @@ func TestARedlockExcludesReplicasOfReleases(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old version) { mix(t, startRedlock(t), old, exclusion) })
 }
 
-// The current replicas never leave their queue empty, so a release that polls is served only if they close it.
+// The current replicas never leave their queue empty, so a release is served only if it shares that queue.
 func TestARedlockServesReleasesBesideAQueue(t *testing.T) {
 	const turns = 3
 	eachRelease(t, func(t *testing.T, old version) {

@@ -29,21 +29,7 @@ func (p *pair) nodes() (nodes []*redisstore.Store, name string) {
 	return nodes, locks.Name(p.name...).String()
 }
 
-// awaitReservation returns once every node has the reservation of the hourly job, which a32893e
-// needs to recognise a run. The runner waits for that too, but a busy machine can exceed its
-// 250 ms. Package redlock tests that wait in virtual time.
-func (p *pair) awaitReservation() {
-	nodes, name := p.nodes()
-	for _, node := range nodes {
-		poll(p.t, "every node has the reservation", func() bool {
-			holders, _, err := node.Inspect(p.t.Context(), name)
-			require.NoError(p.t, err)
-			return len(holders) == 1 && holders[0].RetryIn > hourly.Period/2
-		})
-	}
-}
-
-// A runner of a32893e may never get its reservation to the last node.
+// A runner may never get its reservation to the last node.
 func TestACrashedRunOnABareMajorityIsRecognised(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old version) {
 		s := startRedlock(t)

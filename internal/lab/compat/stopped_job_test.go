@@ -13,7 +13,7 @@ import (
 
 // The current code stops a run, the release repeats it and is killed, and the current code repeats it again.
 func TestAStoppedRunChangesHandsWithARelease(t *testing.T) {
-	eachReleaseSince(t, firstJobs, stoppedRunChangesHands)
+	eachRelease(t, stoppedRunChangesHands)
 }
 
 func stoppedRunChangesHands(t *testing.T, old version) {

@@ -25,9 +25,6 @@ func coolDown(t *testing.T, p *pair) {
 
 func coolDownAfterCrash(t *testing.T, p *pair) {
 	p.a.enter(hourly)
-	if p.store.kind == "redlock" && p.a.label == string(current) {
-		p.awaitReservation()
-	}
 	p.crashInRun()
 	assert.False(t, p.b.call(hourly).Entered, "the job ran twice in one period")
 }

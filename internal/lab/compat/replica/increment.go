@@ -1,5 +1,3 @@
-//go:build !cf3c786 && !a32893e
-
 package main
 
 import (
@@ -12,8 +10,6 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
 )
-
-func init() { newerOps[protocol.Increment] = (*replica).increment } //nolint:gochecknoinits // The build constraint decides whether the operation exists.
 
 // pausingSaver stops a write after all checks of the Guard, so that only the store can refuse it.
 type pausingSaver struct {

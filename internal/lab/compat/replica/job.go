@@ -1,5 +1,3 @@
-//go:build !cf3c786 && !a32893e
-
 package main
 
 import (
@@ -11,10 +9,6 @@ import (
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
 )
-
-func init() { //nolint:gochecknoinits // Releases without package job leave this file out.
-	newerOps[protocol.RunJob], newerOps[protocol.RunBriefJob] = (*replica).runJob, (*replica).runJob
-}
 
 func (r *replica) runJob(ctx context.Context, c call) (protocol.Event, error) {
 	name := r.locks.With(guard.TTL(protocol.JobTTL)).Name(c.Name...)

@@ -6,7 +6,6 @@ package main
 
 import (
 	"context"
-	"encoding"
 	"encoding/json"
 	"errors"
 	"io"
@@ -62,10 +61,8 @@ type call struct {
 // work is the function that runs under the lock.
 func (c call) work(ctx context.Context) error {
 	entered := protocol.Event{Entered: true, Token: int64(fence.From(ctx))}
-	// A shared holder has no grant, and the grants of the first release have no text form.
-	grant, err := fence.Require(ctx)
-	if m, ok := any(grant).(encoding.TextMarshaler); ok && err == nil {
-		text, err := m.MarshalText()
+	if grant, err := fence.Require(ctx); err == nil { // A shared holder has no grant.
+		text, err := grant.MarshalText()
 		if err != nil {
 			return err
 		}

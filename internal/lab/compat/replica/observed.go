@@ -1,5 +1,3 @@
-//go:build !cf3c786 && !a32893e && !721cc7e && !3564f4d
-
 package main
 
 import (
@@ -8,8 +6,6 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/lab/compat/protocol"
 )
-
-func init() { newerOps[protocol.DoObserved] = (*replica).doObserved } //nolint:gochecknoinits // The build constraint decides whether the operation exists.
 
 // lastOutcome is an observer for one call.
 type lastOutcome struct{ guard.Outcome }

@@ -1,5 +1,3 @@
-//go:build !cf3c786
-
 package main
 
 import (
@@ -37,9 +35,6 @@ type replica struct {
 	schema string // only on MySQL
 }
 
-// newerStores has the stores that some releases lack. Files with a build constraint add them.
-var newerStores = map[string]func(r *replica, address string) error{}
-
 func open(kind, address, label string) (r *replica, err error) {
 	r = new(replica)
 	switch kind {
@@ -57,11 +52,12 @@ func open(kind, address, label string) (r *replica, err error) {
 		if client, err = clientv3.New(clientv3.Config{Endpoints: []string{address}}); err == nil {
 			r.store = etcdstore.New(client)
 		}
+	case "mysql":
+		err = r.openMySQL(address)
+	case "kubernetes":
+		err = r.openKubernetes(address)
 	default:
 		err = fmt.Errorf("unknown store %q", kind)
-		if open, ok := newerStores[kind]; ok {
-			err = open(r, address)
-		}
 	}
 	if err != nil {
 		return nil, err
@@ -82,9 +78,6 @@ func openRedlock(addresses []string) (guard.Store, error) {
 	}
 	return redlock.New(nodes)
 }
-
-// newerOps has the operations that some releases lack. Files with a build constraint add them.
-var newerOps = map[protocol.Op]func(*replica, context.Context, call) (protocol.Event, error){}
 
 func (r *replica) handle(ctx context.Context, c call) (result protocol.Event, err error) {
 	switch name := r.locks.With(options(c.Request)...).Name(c.Name...); c.Op {
@@ -113,10 +106,13 @@ func (r *replica) handle(ctx context.Context, c call) (result protocol.Event, er
 		if err = r.write(ctx, c.Request); errors.Is(err, fence.ErrStale) {
 			return protocol.Event{Stale: true}, nil
 		}
+	case protocol.Increment:
+		return r.increment(ctx, c)
+	case protocol.DoObserved:
+		return r.doObserved(ctx, c)
+	case protocol.RunJob, protocol.RunBriefJob:
+		return r.runJob(ctx, c)
 	default:
-		if op, ok := newerOps[c.Op]; ok {
-			return op(r, ctx, c)
-		}
 		err = fmt.Errorf("unknown operation %q", c.Op)
 	}
 	return result, err

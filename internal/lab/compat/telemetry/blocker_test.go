@@ -12,8 +12,6 @@ import (
 	"github.com/holdfast-go/holdfast/guard/memstore"
 )
 
-func init() { workloads = append(workloads, handOffWorkload) }
-
 func handOffWorkload(t *testing.T, observer guard.Observer) {
 	t.Helper()
 	locks, err := guard.New(memstore.New(), guard.Observe(observer), guard.Label("billing-7"))

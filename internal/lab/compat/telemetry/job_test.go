@@ -1,5 +1,3 @@
-//go:build !a32893e
-
 package telemetry_test
 
 import (
@@ -13,8 +11,6 @@ import (
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/guard/memstore"
 )
-
-func init() { workloads = append([]func(*testing.T, guard.Observer){jobWorkload}, workloads...) }
 
 // jobWorkload comes first, so that its due time is the start of virtual time.
 func jobWorkload(t *testing.T, observer guard.Observer) {

@@ -26,8 +26,7 @@ import (
 
 var golden = flag.String("golden", "*", "pattern of the directories in ../testdata to compare with")
 
-// Files with build tags add the workloads that earlier releases cannot compile.
-var workloads = []func(*testing.T, guard.Observer){workload}
+var workloads = []func(*testing.T, guard.Observer){jobWorkload, workload, handOffWorkload}
 
 // Each line of telemetry.txt is one fact, so an addition changes no existing line. With -v the
 // test prints the facts that no file has yet.
