@@ -2,7 +2,6 @@ package cli_test
 
 import (
 	"context"
-	"os"
 	"syscall"
 	"testing"
 
@@ -29,13 +28,4 @@ func TestSignalEndsAnInterruptibleContext(t *testing.T) {
 	require.ErrorIs(t, ctx.Err(), context.Canceled)
 	_, ok := cli.Interrupted(ctx)
 	assert.False(t, ok, "stop is no signal")
-}
-
-func TestOutputToAFileIsNotWatched(t *testing.T) {
-	for _, name := range []string{os.DevNull, t.TempDir()} {
-		f, err := os.Open(name)
-		require.NoError(t, err)
-		assert.False(t, cli.IsTerminal(f), name)
-		require.NoError(t, f.Close())
-	}
 }

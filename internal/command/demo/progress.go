@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-go/holdfast/internal/command/cli"
+	"golang.org/x/term"
 )
 
 const (
@@ -26,7 +26,7 @@ type bar struct {
 
 func newBar(f *os.File, total int) *bar {
 	b := &bar{total: total}
-	if cli.IsTerminal(f) {
+	if term.IsTerminal(int(f.Fd())) {
 		b.out = f
 	}
 	return b

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync"
 
+	"golang.org/x/term"
+
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
@@ -92,14 +94,14 @@ var verbs = map[string]func(*command, context.Context) (code int, err error){
 
 // Main runs "holdfast verb" with args and returns the exit code.
 func Main(verb string, args []string) int {
-	c := &command{verb: verb, out: os.Stdout, hints: io.Discard, wide: !cli.IsTerminal(os.Stdout)}
+	c := &command{verb: verb, out: os.Stdout, hints: io.Discard, wide: !term.IsTerminal(int(os.Stdout.Fd()))}
 	switch err := c.parse(args); {
 	case err != nil && verb == "jobs":
 		return cli.Explain(verb, jobsUsage+stores.Help, err)
 	case err != nil:
 		return cli.Explain(verb, usage, err)
 	}
-	if cli.IsTerminal(os.Stderr) {
+	if term.IsTerminal(int(os.Stderr.Fd())) {
 		c.hints = os.Stderr
 	}
 	store, err := stores.Open(c.config)

@@ -9,9 +9,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 	"unicode/utf8"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
@@ -79,23 +80,18 @@ func pattern(p string) func(name string) bool {
 
 // lookAtAll returns those that are still taken.
 func (c *command) lookAtAll(ctx context.Context, names []string) ([]lock, error) {
-	const askers = 16
-	locks, errs := make([]lock, len(names)), make([]error, len(names))
-	var all sync.WaitGroup
-	for first := range askers {
-		all.Go(func() {
-			for i := first; i < len(names) && ctx.Err() == nil; i += askers {
-				if locks[i], errs[i] = c.look(ctx, names[i]); errs[i] != nil {
-					return
-				}
-			}
+	const maxAskers = 16
+	locks := make([]lock, len(names))
+	askers, asking := errgroup.WithContext(ctx)
+	askers.SetLimit(maxAskers)
+	for i := 0; i < len(names) && asking.Err() == nil; i++ {
+		askers.Go(func() (err error) {
+			locks[i], err = c.look(asking, names[i])
+			return err
 		})
 	}
-	all.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return nil, err
-		}
+	if err := askers.Wait(); err != nil {
+		return nil, err
 	}
 	return slices.DeleteFunc(locks, func(l lock) bool { return len(l.holders) == 0 }), context.Cause(ctx)
 }

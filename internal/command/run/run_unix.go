@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/term"
+
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
@@ -179,9 +181,9 @@ func (o options) take(ctx context.Context, name guard.Name) (*guard.Lock, error)
 		return nil, cli.NestedError(name)
 	case err == nil, o.wait == 0:
 		return lock, err
-	case held != nil && cli.IsTerminal(os.Stderr):
+	case held != nil && term.IsTerminal(int(os.Stderr.Fd())):
 		warn(o.verb(), "waiting for %q, held by %q", name, held.Holder)
-	case cli.IsTerminal(os.Stderr):
+	case term.IsTerminal(int(os.Stderr.Fd())):
 		warn(o.verb(), "trying for 30 s: %v", err)
 	}
 	if o.wait > 0 {

@@ -1,18 +1,18 @@
 package stores
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
@@ -93,17 +93,11 @@ func readLines(path string) ([]string, error) {
 
 // cleanLines returns the lines that are not empty, cleaned.
 func cleanLines(data []byte) (lines []string, err error) {
-	text := string(data)
-	for mark, order := range map[string]binary.ByteOrder{"\xff\xfe": binary.LittleEndian, "\xfe\xff": binary.BigEndian} {
-		if bytes.HasPrefix(data, []byte(mark)) && len(data)%2 == 0 { // Windows PowerShell writes UTF-16.
-			var units []uint16
-			for pair := range slices.Chunk(data, 2) {
-				units = append(units, order.Uint16(pair))
-			}
-			text = string(utf16.Decode(units))
-		}
+	data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data) // Windows PowerShell writes UTF-16.
+	if err != nil {
+		return nil, err
 	}
-	text = strings.ReplaceAll(text, "-----\n\x00", "-----\n") // MySQL ends its PEM files in this way.
+	text := strings.ReplaceAll(string(data), "-----\n\x00", "-----\n") // MySQL ends its PEM files in this way.
 	if strings.Contains(text, "\x00") {
 		return nil, errors.New("the file is not text; want UTF-8, and PEM for a certificate or key")
 	}

@@ -81,9 +81,9 @@ var table = []row{
 	{"middleware/grpcguard", "guard fence internal/scope" + gRPC, ""},
 
 	{"internal/command/clitest", "internal/..." + goRedis + testify, "test code"},
-	{"internal/command/demo", "fence/... guard/... middleware/lockpage" + shipped + goRedis, "it shows the page"},
-	{"internal/command/stores", "internal/advice fence guard/... retry internal/command/cli internal/kubeclient github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql" + goRedis, "the one package that chooses drivers"},
-	{"internal/command/...", "fence/... guard/... retry" + shipped + goRedis + system, ""},
+	{"internal/command/demo", "fence/... guard/... middleware/lockpage golang.org/x/term" + shipped + goRedis, "it shows the page"},
+	{"internal/command/stores", "internal/advice fence guard/... retry internal/command/cli internal/kubeclient github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql golang.org/x/text" + goRedis, "the one package that chooses drivers"},
+	{"internal/command/...", "fence/... guard/... retry golang.org/x/sync golang.org/x/term" + shipped + goRedis + system, ""},
 	{"cmd/...", "internal/command/app", "guard/etcdstore builds the same command"},
 
 	{"internal/etcdbin", "", "a released etcdstore imports it"},
