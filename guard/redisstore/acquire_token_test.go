@@ -37,6 +37,43 @@ func TestTokensRiseOverAFailoverThatTakesLongerThanClocksDiffer(t *testing.T) {
 	assert.Less(t, grant(replica), before, "the clock is behind by more")
 }
 
+// The server forgets the highest token once its clock is a minute past that token.
+func TestTokensRiseIfTheClockIsSetBackByLessThanAMinute(t *testing.T) {
+	t.Parallel()
+	const almostAMinute = 59 * time.Second
+	s := redistest.NodesWithClock(t, 1, 0)[0]
+	rdb := s.Client(t)
+	store := newStore(t, rdb)
+	for name, c := range map[string]struct {
+		floorAhead, idle, setBack time.Duration
+		forgotten, rises          bool
+	}{
+		"at once":                    {setBack: almostAMinute, rises: true},
+		"while the token is known":   {idle: 40 * time.Second, setBack: almostAMinute, rises: true},
+		"after it was forgotten":     {idle: 61 * time.Second, setBack: almostAMinute, forgotten: true, rises: true},
+		"a token ahead of the clock": {floorAhead: 30 * time.Minute, idle: 30 * time.Minute, setBack: almostAMinute, rises: true},
+		"by more than a minute":      {idle: 61 * time.Second, setBack: 10 * time.Minute, forgotten: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s.SetClock(0)
+			r := request(name)
+			if c.floorAhead > 0 {
+				r.Floor = fence.Token(time.Now().Add(c.floorAhead).UnixMicro())
+			}
+			first := acquire(t, store, r)
+			require.NoError(t, store.Release(t.Context(), first))
+
+			s.SetClock(c.idle)
+			known := rdb.Exists(t.Context(), fenceKey(name)).Val() // This deletes the key if it has expired.
+			if c.forgotten {
+				require.Zero(t, known)
+			}
+			s.SetClock(c.idle - c.setBack)
+			assert.Equal(t, c.rises, acquire(t, store, request(name)).Token >= first.Token+guard.TokensPerGrant)
+		})
+	}
+}
+
 // The server's clock was set back by more than a mark lives, so its tokens are below
 // those that the storage has seen. One holder is refused, and not all of them until the
 // clock has caught up.

@@ -12,9 +12,34 @@
 //
 // A renewal or a release also asks all nodes, and returns once a majority has confirmed it. A renewal then
 // repairs the nodes that have lost the lease. Any two majorities share a node, which is why there is one
-// holder and why tokens rise. [New] says what that needs of clocks and restarts.
+// holder. [New] says what that needs of clocks and restarts.
 //
 // The file round.go has these steps from top to bottom.
+//
+// # Why tokens rise
+//
+// A grant owns 64 consecutive tokens, and its token is the first of them. Each node remembers the highest token so
+// far, and grants at least 64 more. No two grants share a token, and a grant's tokens are above those of every grant
+// that had ended before it was requested. The argument holds for any number of nodes and rounds.
+//
+// Take a grant with the token t. On each node of some majority, its owner held the name for an interval that began
+// with a token of at most t, and in which the node's highest token reached t. These are the nodes that granted t, or
+// those that stored it in the write-back. So a write-back must not count a node that has another owner by then, or
+// that has a higher token: a second copy of the request may have begun another interval there. And the holder must
+// not get t before the write-back is confirmed.
+//
+// The majorities of two grants share a node, on which one of the two intervals came first. Let it be that of t. When
+// the other began, the node's highest token was at least t, so the node granted at least t + 64, and the token of the
+// other grant is at least that. A grant that had ended before the other was requested came first on every such node.
+//
+// Nothing in this depends on time. A node may end a lease at any moment, a request may arrive late or never, and an
+// answer may be lost. But the shared node has to remember t. If it does not, its clock takes the place of its memory,
+// since a node grants no token below its time in µs:
+//
+//   - A node of redisstore forgets t once its clock is a minute past t. Tokens still rise unless that clock is then
+//     set back by a minute or more.
+//   - A node that has lost its data grants nothing during its restart grace. Tokens still rise if t was ahead of
+//     its clock by less than that grace.
 //
 // # The order of requests
 //

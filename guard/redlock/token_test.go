@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/redlock"
 )
 
 // A native release compares the token, so it would fail with that of the majority.
@@ -60,6 +61,44 @@ func TestEachNodeIsReleasedWithTheTokenThatItHas(t *testing.T) {
 				assert.Equal(t, tc.differs, slices.ContainsFunc(stored, func(token fence.Token) bool { return token != l.Token }))
 			})
 		})
+	}
+}
+
+// The nodes' last tokens are equal, differ within the tokens of one grant, or differ by more. No clock makes up for
+// a wrong token, since all are far behind.
+func TestTokensRiseForAllLastTokensAndMajorities(t *testing.T) {
+	const ahead, nobody = 30_000_000, 3
+	lastTokens := []fence.Token{ahead, ahead + 1, ahead + 3*guard.TokensPerGrant}
+	for combination := range 3 * 3 * 3 {
+		last := []fence.Token{lastTokens[combination%3], lastTokens[combination/3%3], lastTokens[combination/9]}
+		for majorities := range 4 * 4 {
+			unreachable := []int{majorities % 4, majorities / 4}
+			synctest.Test(t, func(t *testing.T) {
+				defer settle()
+				nodes, _ := newQuorum(t, 3)
+				for i, n := range nodes {
+					raiseLastToken(t, n.Store, last[i])
+				}
+				silent := newFaults()
+				silent.mode.Store(refuses)
+				defer silent.mode.Store(passes) // The background releases can then end.
+				var previous fence.Token
+				for _, cut := range unreachable {
+					stores := []guard.Store{nodes[0], nodes[1], nodes[2]}
+					if cut != nobody {
+						stores[cut] = silent
+					}
+					process, err := redlock.New(stores)
+					require.NoError(t, err)
+					l := rival(t, process, "x", time.Minute)
+					require.GreaterOrEqual(t, l.Token, previous+guard.TokensPerGrant, "last tokens %v, unreachable %v", last, unreachable)
+					previous = l.Token
+					synctest.Wait()
+					require.NoError(t, process.Release(t.Context(), l))
+					synctest.Wait()
+				}
+			})
+		}
 	}
 }
 

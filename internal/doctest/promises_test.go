@@ -3,7 +3,6 @@ package doctest_test
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -11,15 +10,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// promises are the rows of docs/guarantees.md, and what shows that they are true: a test function below a directory, or a case of a model with its
-// verdict.
+// promises are the rows of docs/guarantees.md, and what shows that they are true: a directory, and a test function in it.
 var promises = map[string][]string{
 	"one Redis that keeps its data": {
 		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
 		"guard/redisstore/timing TestNeverTwoLiveContextsWhateverTheLinkDoes",
 		"guard/redisstore/timing TestTokensRiseWhateverHappensToTheirHolders",
 		"guard/redisstore TestARestartThatKeepsTheDataIsNoticedByNobody",
-		"model mark | mark expires a while after its token: holds",
+		"guard/redisstore TestTokensRiseIfTheClockIsSetBackByLessThanAMinute",
+		"guard/redisstore TestTheMarkOfALongHoldDoesNotExpire",
 	},
 	"one Redis with restart grace": {
 		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
@@ -28,15 +27,14 @@ var promises = map[string][]string{
 		"guard/redlock/timing TestALeaseThatSurvivesARestartIsRenewedInGrace",
 		"guard/redlock/timing TestWithoutINFOThereIsNoGrantUnderGrace",
 		"guard/redisstore TestTokensRiseOverLossOfAllDataAndRestart",
-		"model redlock | 3 wipes, grace as long as the TTL: holds",
-		"model redlock | 1 wipe, grace shorter than the TTL: violates ME",
+		"guard/redisstore TestOnlyWithRestartGraceALeaseIsOverBeforeAnEmptyServerGrantsAgain",
 	},
 	"one Redis that loses data, without grace": {
 		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
 		"guard/redisstore TestAnEvictedLeaseIsNoticedAtTheNextRenewal",
 		"guard/redlock/timing TestWithoutGraceANodeRestartedEmptyGivesALeaseAway",
 		"guard/redisstore TestTokensRiseOverLossOfAllDataAndRestart",
-		"model redlock | 1 wipe, no grace: violates ME",
+		"guard/redisstore TestOnlyWithRestartGraceALeaseIsOverBeforeAnEmptyServerGrantsAgain",
 	},
 	"primary and replica (Sentinel, Cluster)": {
 		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
@@ -130,11 +128,10 @@ var promises = map[string][]string{
 		"guard/redisstore/timing TestAFrozenNodeOfAQuorumCostsNobodyAnything",
 		"guard/redisstore/timing TestBlackHolesOfAQuorum",
 		"guard/redisstore/timing TestTokensRiseOver100000GrantsOfAQuorum",
-		"model tokens | agreed base or write-back: holds",
-		"model redlock | renewal, leases end early, margin: holds",
-		"model redlock | 1 wipe, grace, three attempts: holds",
-		"model redlock | 1 wipe, proposals as far ahead as grace is long: violates ORDER",
-		"model redlock | 1 wipe, grace longer than clocks of nodes are apart: holds",
+		"guard/redlock TestTokensRiseForAllLastTokensAndMajorities",
+		"guard/redlock TestQuorumCountsOnlyNodesThatHaveTheTokenWrittenBack",
+		"guard/redlock TestWorkEndsBeforeItsLeaseIfTheClocksDriftByLessThanOnePercent",
+		"guard/redisstore TestAfterADataLossARedlockKeepsOrderIfItsClocksDifferByLessThanTheGrace",
 	},
 	"a client paused beyond its lease": {
 		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
@@ -150,27 +147,21 @@ var promises = map[string][]string{
 	},
 	"a clock that is set": {
 		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
-		"model mark | clock steps back less than marks are kept: holds",
-		"model mark | clock steps back as far as marks are kept: violates ORDER",
-		"model redlock | leases end early, no margin: violates ME",
+		"guard/redisstore TestTokensRiseIfTheClockIsSetBackByLessThanAMinute",
+		"guard/redisstore TestAfterAStepBackTheStorageRefusesOneHolder",
+		"guard/redisstore TestWhenTheServersClockIsStepped",
+		"guard/casstore TestAClockBeyondTheSkewEndsALeaseEarlyButKeepsOrder",
+		"internal/lab/stores/pgstore TestAClockThatWasSetBackStopsNobody",
 	},
 }
 
-func TestEveryPromiseIsBackedByATestOrAModel(t *testing.T) {
+func TestEveryPromiseIsBackedByATest(t *testing.T) {
 	enterRoot(t)
-	verdicts, err := os.ReadFile("docs/results/models.md")
-	require.NoError(t, err)
 	for promise, evidence := range promises {
 		assert.NotEmpty(t, evidence, promise)
 		for _, e := range evidence {
-			where, what, _ := strings.Cut(e, " ")
-			if where != "model" {
-				assert.True(t, hasTest(t, where, what), "%s: no %s in %s", promise, what, where)
-				continue
-			}
-			name, verdict, _ := strings.Cut(what, ": ")
-			row := regexp.MustCompile(`(?m)^\| ` + regexp.QuoteMeta(name) + ` \| [^|]* \| ` + verdict + ` \| ` + verdict + ` \|`)
-			assert.Regexp(t, row, string(verdicts), "%s: no such verdict", promise)
+			dir, test, _ := strings.Cut(e, " ")
+			assert.True(t, hasTest(t, dir, test), "%s: no %s in %s", promise, test, dir)
 		}
 	}
 }
