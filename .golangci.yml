@@ -124,8 +124,6 @@ linters:
       - linters: [gocritic] # an example shows the closure that a reader will write
         path: example_test\.go$
         text: "^unlambda"
-      - linters: [recvcheck] # a model is written in a small language of its own
-        path: ^internal/lab/model/
 
 formatters:
   enable: [gofmt]

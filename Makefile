@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help test check release lint mutate model newest servers pin cover fuzz bench year faults clientgo
+.PHONY: help test check release lint mutate newest servers pin cover fuzz bench year faults clientgo
 
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-8s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -12,7 +12,7 @@ test: ## test the main module, in 2 minutes; installs redis-server where it is m
 check: ## before a push, in 8 minutes: lint, API, race detector, contracts, the newest release
 	@bash .ci/check.sh
 
-release: ## daily and before a release, in 130 minutes: every test in full, older releases, newest dependencies, mutants ...
+release: ## daily and before a release, in 130 minutes: every test in full, newest dependencies, mutants ...
 	@bash .ci/check.sh release
 
 lint: ## gofmt, go mod tidy, golangci-lint, and go vet for other platforms
@@ -29,9 +29,6 @@ servers: ## of make release: test on the current Redis and on Valkey. ARGS='-run
 
 pin: ## make the other public modules require the current main. ARGS=v0.4.0 for a tag or commit
 	@bash .ci/pin.sh $(ARGS)
-
-model: ## explore all models of the protocols, the large ones too. ARGS='-match name'
-	go run -C internal/lab ./model/run $(ARGS)
 
 cover: ## statement coverage of guard, guard/redisstore, retry and fence: 90 % each
 	@bash .ci/cover.sh

@@ -81,8 +81,8 @@ frameworks() {
 # Stored data, a mixed fleet and the golden files, with the newest release.
 compat() { cd internal/lab && test_some ./compat/... -short -timeout 15m; }
 
-# The import table, the layout of the packages, these scripts, whether each mutant still fits the code, and
-# whether the table of network trouble has every store.
+# The import table, these scripts, whether each mutant still fits the code, and whether the table of network
+# trouble has every store.
 repo() { cd internal/lab && test_some './repo/... ./mutate ./stores/timing/network' -short -timeout 10m; }
 
 # The suites of guardtest on a Redlock of real servers. The other tests of that package need an idle
@@ -104,11 +104,8 @@ race() {
 timing_here() { list=$(packages "$timing") && test_some "$list" -timeout 30m -p 1; }
 timing() { if [ -n "$1" ]; then cd "$1" && timing_here; else each_module timing_here; fi; }
 
-# The models and the simulations run on one goroutine at a time, so the race detector could only
-# slow them.
-simulated='/(jobyear|restart)$' # These packages run the real code in virtual time.
-model() { cd internal/lab/model && list=$(packages -v "$simulated") && test_some "$list" -timeout 2h; }
-simulations() { cd internal/lab/model && list=$(packages "$simulated") && test_some "$list" -timeout 2h; }
+# These run the real code in virtual time, on one goroutine at a time, so the race detector could only slow them.
+simulations() { cd internal/lab/model && test_some ./... -timeout 2h; }
 
 # The race step plays a few seeds, and a minute on each server.
 billing_virtual() { cd internal/lab && test_some './billing -seeds 500' -run Virtual -timeout 3h; }
