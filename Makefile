@@ -9,7 +9,7 @@ help: ## show this list
 test: ## test the main module, in 2 minutes; installs redis-server where it is missing
 	@bash .ci/test.sh
 
-check: ## before a push, in 8 minutes: lint, API, race detector, contracts, the newest release
+check: ## before a push, in 8 minutes: lint, API, race detector, contracts, the last release
 	@bash .ci/check.sh
 
 release: ## daily and before a release, in 130 minutes: every test in full, newest dependencies, mutants ...

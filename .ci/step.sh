@@ -78,7 +78,7 @@ frameworks() {
 	return $status
 }
 
-# Stored data, a mixed fleet and the golden files, with the newest release.
+# Stored data, a mixed fleet and the golden files, with the last release.
 compat() { cd internal/lab && test_some ./compat/... -short -timeout 15m; }
 
 # The import table, these scripts, whether each mutant still fits the code, and whether the table of network

@@ -87,7 +87,7 @@
 // A waiter also asks every 200 ms, which keeps its entries alive and makes up for a lost notification.
 //
 // A process queues if [guard.As] finds a redisstore in every node, and a majority lets it subscribe and publish.
-// Otherwise it polls, as the releases without a queue do. A node that sees such a process beside queued waiters
+// Otherwise it polls. A node that sees such a process beside queued waiters
 // closes the queue of that name for a minute, and everybody polls. Waiters also poll during a cool-down of more
 // than a second, and while the nodes cannot store a position. The order has these limits:
 //

@@ -6,8 +6,8 @@
 local WAITER_ALIVE_MS = 2000 -- A waiter that does not ask again within this time counts as dead.
 local CLAIM_WINDOW_MS = 300  -- A notified waiter has this long to take the lock.
 
--- The queue of a Redlock begins with this member. An older version of holdfast, whose Redlock has no queue, removes
--- it as a dead waiter, and so reveals that its own waiters poll.
+-- The queue of a Redlock begins with this member. A replica of ae8f80cb closes the queue if it is missing,
+-- since it takes that for the sign of a waiter that polls.
 local QUEUE_MARKER = '!'
 
 local function removeWaiter(waiterOwner)
