@@ -40,7 +40,7 @@ func TestTokensRiseOverAFailoverThatTakesLongerThanClocksDiffer(t *testing.T) {
 // The server forgets the highest token once its clock is a minute past that token.
 func TestTokensRiseIfTheClockIsSetBackByLessThanAMinute(t *testing.T) {
 	t.Parallel()
-	const almostAMinute = 59 * time.Second
+	const withinLimit = 59 * time.Second
 	s := redistest.NodesWithClock(t, 1, 0)[0]
 	rdb := s.Client(t)
 	store := newStore(t, rdb)
@@ -48,10 +48,10 @@ func TestTokensRiseIfTheClockIsSetBackByLessThanAMinute(t *testing.T) {
 		floorAhead, idle, setBack time.Duration
 		forgotten, rises          bool
 	}{
-		"at once":                    {setBack: almostAMinute, rises: true},
-		"while the token is known":   {idle: 40 * time.Second, setBack: almostAMinute, rises: true},
-		"after it was forgotten":     {idle: 61 * time.Second, setBack: almostAMinute, forgotten: true, rises: true},
-		"a token ahead of the clock": {floorAhead: 30 * time.Minute, idle: 30 * time.Minute, setBack: almostAMinute, rises: true},
+		"at once":                    {setBack: withinLimit, rises: true},
+		"while the token is known":   {idle: 40 * time.Second, setBack: withinLimit, rises: true},
+		"after it was forgotten":     {idle: 61 * time.Second, setBack: withinLimit, forgotten: true, rises: true},
+		"a token ahead of the clock": {floorAhead: 30 * time.Minute, idle: 30 * time.Minute, setBack: withinLimit, rises: true},
 		"by more than a minute":      {idle: 61 * time.Second, setBack: 10 * time.Minute, forgotten: true},
 	} {
 		t.Run(name, func(t *testing.T) {
