@@ -158,7 +158,6 @@ func TestALateCallIsPassedOverInABatchOfPermits(t *testing.T) {
 	})
 }
 
-// With Wait, a Backoff starts again as long as the Guard gets turns.
 func TestACallThatIsPassedOverOutlastsItsBackoffOnARedlock(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		const limit = peak.Timeout - time.Millisecond

@@ -98,7 +98,7 @@ func TestAWaiterLeavesAtOnce(t *testing.T) {
 			if polls {
 				p.Answer(redistest.Match{Command: "SUBSCRIBE", Times: -1}, "-NOPERM no channels")
 			}
-			g := newGuard(t, p.Client(t), guard.Backoff(retry.Constant(10*time.Second)))
+			g := newGuard(t, p.Client(t), guard.WaitBy(retry.Constant(10*time.Second)))
 			held, err := guard.Acquire(t.Context(), newGuard(t, direct).Name("x"))
 			require.NoError(t, err)
 			var over durations
