@@ -47,8 +47,8 @@ func acquire(ctx context.Context, n Name, wait time.Duration, p *plan) (holder *
 	}
 	c.noteGrant()
 	c.reportGranted()
-	if d := c.guard.policy.overtime; d > 0 && p.mayOutlastCaller() {
-		beginOvertime(d, c)
+	if a := c.guard.policy.allowanceFor(ctx); a.length > 0 && p.mayOutlastCaller() {
+		beginOvertime(a, c)
 	}
 	return c, nil
 }

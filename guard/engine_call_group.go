@@ -58,7 +58,7 @@ func runUnder(ctx context.Context, names []Name, overtime time.Duration, fn func
 	last.work, together.group.last = fenced, last
 	last.noteProgress()
 	if overtime > 0 {
-		beginOvertime(overtime, calls...)
+		beginOvertime(allowance{length: overtime}, calls...)
 	}
 	err = fn(last.workContext())
 	returned = true

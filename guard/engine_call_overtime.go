@@ -2,36 +2,60 @@ package guard
 
 import (
 	"context"
+	"errors"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
-// This file implements [RunToCompletion]. The time for which work goes on after its caller's context has ended is its
-// overtime.
+// This file implements [RunToCompletion], and its default for handlers. The time for which work goes on after its
+// caller's context has ended is its overtime.
 //
-// A call with that option has two contexts. The usual one, [work], still ends with the caller's, and serves the requests
-// that prepare the user's function. That function gets the context of an [overtime], which has the same values.
+// Such a call has two contexts. The usual one, [work], still ends with the caller's, and serves the requests that
+// prepare the user's function. That function gets the context of an [overtime], which has the same values.
+
+// handlerOvertime keeps a client that leaves from cancelling a payment between its charge and its record. It outlasts
+// the 30 s that clients of payment providers commonly allow for a request.
+const handlerOvertime = time.Minute
+
+// allowance says how far work may outlast its caller. The zero value allows nothing.
+type allowance struct {
+	length        time.Duration
+	keepsDeadline bool            // Only a cancellation is postponed.
+	withdrawn     <-chan struct{} // A cancellation is no longer postponed once this is closed. It may be nil.
+}
+
+// allowanceFor returns the allowance of a call that was made with ctx.
+func (p *policy) allowanceFor(ctx context.Context) allowance {
+	handler, isHandler := ctx.(*scope.Handler)
+	if p.hasOvertime || !isHandler {
+		return allowance{length: p.overtime}
+	}
+	return allowance{length: handlerOvertime, keepsDeadline: handler.KeepsDeadline, withdrawn: handler.Streaming}
+}
 
 // overtime is the context of work that may outlast its caller. The calls of a group share one.
 type overtime struct {
 	// These do not change after [beginOvertime].
+	allowance
 	call         *call // The work runs with the values of this call, and its caller is that of the work.
-	length       time.Duration
 	ctx          context.Context
 	cancel       context.CancelCauseFunc
+	expired      chan struct{} // Closing it passes the caller's deadline on. It is nil unless that is kept.
 	stopDeadline context.CancelFunc
 	stopWatching func() bool
 
 	sufficed bool // The work has ended before ctx did. Guard.mu protects it.
 }
 
-// beginOvertime lets the work under calls go on for length after its caller's context has ended. The work has not begun
-// yet, and is going to run with the context of the last call. It takes Guard.mu itself.
-func beginOvertime(length time.Duration, calls ...*call) {
+// beginOvertime lets the work under calls go on after its caller's context has ended. The work has not begun yet, and
+// is going to run with the context of the last call. It takes Guard.mu itself.
+func beginOvertime(a allowance, calls ...*call) {
 	last := calls[len(calls)-1]
 	if callerNeverEnds := last.ctx.Done() == nil; callerNeverEnds {
 		return
 	}
-	o := newOvertime(last, length)
+	o := newOvertime(last, a)
 
 	last.guard.mu.Lock()
 	defer last.guard.mu.Unlock()
@@ -44,19 +68,47 @@ func beginOvertime(length time.Duration, calls ...*call) {
 }
 
 // newOvertime returns an overtime that begins to count once the caller of c has ended.
-func newOvertime(c *call, length time.Duration) *overtime {
-	o := &overtime{call: c, length: length, stopDeadline: func() {}}
+func newOvertime(c *call, a allowance) *overtime {
+	o := &overtime{allowance: a, call: c, stopDeadline: func() {}}
 	parent := context.WithoutCancel((*work)(c))
-	if deadline, limited := c.ctx.Deadline(); limited {
-		parent, o.stopDeadline = context.WithDeadline(parent, deadline.Add(length))
+	deadline, limited := c.ctx.Deadline()
+	switch {
+	case limited && a.keepsDeadline:
+		o.expired = make(chan struct{})
+		parent = &deadlineOnly{(*work)(c), o.expired}
+	case limited:
+		parent, o.stopDeadline = context.WithDeadline(parent, deadline.Add(a.length))
 	}
 	o.ctx, o.cancel = context.WithCancelCause(parent)
 	o.stopWatching = context.AfterFunc(c.ctx, o.countDown)
 	return o
 }
 
-// countDown runs on a goroutine of its own once the caller's context has ended, and returns when the work's has too.
+// deadlineOnly is a context that passes on the deadline of another, but no cancellation. A second timer for the same
+// deadline would lose its cause, and could end the work before whoever has set the deadline sees it pass.
+type deadlineOnly struct {
+	context.Context
+	expired <-chan struct{}
+}
+
+func (d *deadlineOnly) Done() <-chan struct{} { return d.expired }
+
+func (d *deadlineOnly) Err() error {
+	select {
+	case <-d.expired:
+		return context.DeadlineExceeded
+	default:
+		return nil
+	}
+}
+
+// countDown runs on a goroutine of its own once the caller's context has ended, and returns when the work's ends too.
 func (o *overtime) countDown() {
+	if o.reachedKeptDeadline() {
+		<-o.call.work.Done() // The cause is read from there.
+		close(o.expired)
+		return
+	}
 	caller := o.call.ctx
 	cause := context.Cause(caller)
 
@@ -68,12 +120,30 @@ func (o *overtime) countDown() {
 		defer outer.cancelAtShutdown(o.cancel)()
 	}
 
-	if deadline, _ := caller.Deadline(); reached(deadline) {
+	if deadline, _ := caller.Deadline(); reached(deadline) && !o.keepsDeadline {
 		<-o.ctx.Done() // Only its own deadline can end a context with the error DeadlineExceeded.
 		return
 	}
-	pause(o.ctx, o.length)
+	o.postponeCancellation()
 	o.cancel(cause)
+}
+
+// postponeCancellation returns when a cancellation of the caller, which has just come, has to reach the work.
+func (o *overtime) postponeCancellation() {
+	left := o.length
+	if deadline, limited := o.ctx.Deadline(); limited && o.keepsDeadline {
+		left = min(left, time.Until(deadline))
+	}
+	select {
+	case <-time.After(left):
+	case <-o.withdrawn:
+	case <-o.ctx.Done():
+	}
+}
+
+// reachedKeptDeadline reports whether the caller has ended at a deadline that the overtime does not postpone.
+func (o *overtime) reachedKeptDeadline() bool {
+	return o.expired != nil && errors.Is(o.call.ctx.Err(), context.DeadlineExceeded)
 }
 
 // end cancels the work at once. A nil cause means that the work has ended by itself. Guard.mu is held.
@@ -117,4 +187,6 @@ func (c *call) cancelAtShutdown(cancel context.CancelCauseFunc) (stop func() boo
 }
 
 // outlastedCaller reports whether c's work has needed its overtime.
-func (c *call) outlastedCaller() bool { return c.overtime != nil && c.ctx.Err() != nil }
+func (c *call) outlastedCaller() bool {
+	return c.overtime != nil && c.ctx.Err() != nil && !c.overtime.reachedKeptDeadline()
+}

@@ -54,15 +54,6 @@ func NoteGaveUp(ctx context.Context) {
 	}
 }
 
-// OvertimeKey is the key under which package guard answers [HasOvertime].
-type OvertimeKey struct{ Key }
-
-// HasOvertime reports whether guard.RunToCompletion lets the innermost work that ctx belongs to outlast its caller.
-func HasOvertime(ctx context.Context) bool {
-	has, _ := ctx.Value(OvertimeKey{}).(bool)
-	return has
-}
-
 type requestKey struct{ Key }
 
 // WithRequest returns a context whose work a shutdown reports under the given route or method. The name may be

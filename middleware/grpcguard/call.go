@@ -24,8 +24,9 @@ type call struct {
 	trailer func(metadata.MD)
 }
 
-// run does work under the lock and returns what the server is to answer.
-func (c call) run(ctx context.Context, req any, work func(context.Context) error) error {
+// run does work under the lock and returns what the server is to answer. Work that streams ends with its client, and
+// all other work may outlast that.
+func (c call) run(ctx context.Context, req any, streams bool, work func(context.Context) error) error {
 	n, err := c.name(ctx, req)
 	if err == nil {
 		err = checkName(n)
@@ -35,9 +36,13 @@ func (c call) run(ctx context.Context, req any, work func(context.Context) error
 	if err != nil {
 		return c.refuse(ctx, err)
 	}
+	caller := scope.WithRequest(ctx, methodName(c.method))
+	if !streams {
+		caller = &scope.Handler{Context: caller}
+	}
 	var ran, mine bool
 	var own, inside error
-	err = guard.Do(scope.WithRequest(ctx, methodName(c.method)), n.Wait(c.patience(ctx)), func(ctx context.Context) error {
+	err = guard.Do(caller, n.Wait(c.patience(ctx)), func(ctx context.Context) error {
 		ran = true
 		own = work(ctx)
 		mine = presented(ctx, own)

@@ -87,7 +87,7 @@ func (g *Rules) UnaryServer() grpc.UnaryServerInterceptor {
 		}
 		var resp any
 		c := call{r, func(md metadata.MD) { _ = grpc.SetTrailer(ctx, md) }} // fails only where there is no client
-		err := c.run(ctx, req, func(ctx context.Context) (err error) {
+		err := c.run(ctx, req, false, func(ctx context.Context) (err error) {
 			resp, err = handler(ctx, req)
 			return err
 		})
@@ -117,7 +117,8 @@ func (g *Rules) StreamServer() grpc.StreamServerInterceptor {
 		if err != nil {
 			return err
 		}
-		return c.run(ctx, first, func(ctx context.Context) error {
+		streams := info.IsServerStream || endsOnShutdown(ctx)
+		return c.run(ctx, first, streams, func(ctx context.Context) error {
 			return newStream(ctx, ss, first).serve(srv, handler)
 		})
 	}

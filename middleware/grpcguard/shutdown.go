@@ -59,10 +59,15 @@ func mustBeStream(fullMethod string) {
 	}
 }
 
+type endsOnShutdownKey struct{}
+
+// endsOnShutdown reports whether ctx is that of a stream which [EndOnShutdown] cancels. A lock must not postpone that.
+func endsOnShutdown(ctx context.Context) bool { return ctx.Value(endsOnShutdownKey{}) != nil }
+
 func serveUntil(closing <-chan struct{}, srv any, ss grpc.ServerStream, handler grpc.StreamHandler) error {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
-	ctx, cancel := context.WithCancelCause(ss.Context())
+	ctx, cancel := context.WithCancelCause(context.WithValue(ss.Context(), endsOnShutdownKey{}, true))
 	defer cancel(nil)
 	watcher.Go(func() {
 		select {

@@ -59,7 +59,7 @@ func TestLockLivesExactlyAsLongAsTheHandler(t *testing.T) {
 }
 
 func (e ending) run(t *testing.T, method string) {
-	w := start(t, setup{policies: e.policy, rules: byMetadata})
+	w := start(t, setup{policies: append(e.policy, guard.RunToCompletion(0)), rules: byMetadata})
 	if e.fault {
 		w.store.renew = func(_ context.Context, l guard.Lease) (guard.Lease, error) { return guard.Lease{}, over(l) }
 	}
@@ -113,7 +113,7 @@ func (e ending) run(t *testing.T, method string) {
 func TestDeadlineOfAStreamEndsItsHandlerAndItsLock(t *testing.T) {
 	for method := range descs {
 		t.Run(method, func(t *testing.T) {
-			w := start(t, setup{})
+			w := start(t, setup{policies: []guard.Option{guard.RunToCompletion(0)}})
 			entered := make(chan bool, 16)
 			w.service.unary = func(ctx context.Context, _ *testpb.SimpleRequest) error {
 				entered <- true

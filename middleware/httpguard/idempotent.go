@@ -135,7 +135,7 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		m.refuse(w, r, body, err)
 	case earlier != nil:
 		earlier.replay(r.Context(), w)
-		noteFinished(w, r, false)
+		noteFinished(w, r)
 	default:
 		m.serveFirst(w, r, body, c)
 	}
@@ -177,7 +177,7 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 	if aborted := m.run(out, inner); aborted {
 		out.out.breakOff()
 	}
-	unknown, shielded := out.out.unfinished(), out.out.progress.wasShielded()
+	unknown := out.out.unfinished()
 	notes := out.out.progress.adapterNotes()
 	answeredElsewhere := notes.Failed || notes.Bypassed
 	free := unknown == nil && !answeredElsewhere && m.freesKey(out, lost.Load())
@@ -196,7 +196,7 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 		c.finish(c.completed(out.response()))
 	}
 	out.send()
-	noteFinished(w, r, shielded)
+	noteFinished(w, r)
 }
 
 // withoutHangUp returns a context that ends with work, at the deadline of the request, and when a

@@ -38,7 +38,7 @@ type export struct {
 func newExport(t *testing.T, order, script string) http.Handler {
 	e := &export{store: memstore.New()}
 	var err error
-	e.locks, err = guard.New(e.store)
+	e.locks, err = guard.New(e.store, guard.RunToCompletion(0)) // The scripts wait for their cancellation in real time.
 	require.NoError(t, err)
 	inner := stacked(e.locks, order, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, firstHalf)

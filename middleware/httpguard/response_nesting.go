@@ -24,11 +24,9 @@ func enclosing(ctx context.Context, w http.ResponseWriter) *writer {
 }
 
 // noteFinished tells the middlewares outside that the response in w is that of a handler which has finished.
-// They cannot see that if the Guard has cancelled the request since, for example during the release, or if the handler
-// was shielded from any other end of the request.
-func noteFinished(w http.ResponseWriter, r *http.Request, shielded bool) {
-	outlastedRequest := shielded && ended(r.Context())
-	if !outlastedRequest && !cancelledByGuard(r.Context()) {
+// They cannot see that if the Guard has cancelled the request since, for example during the release.
+func noteFinished(w http.ResponseWriter, r *http.Request) {
+	if !cancelledByGuard(r.Context()) {
 		return
 	}
 	if outer, ok := unwrapTo[interface{ markFinished() }](w); ok {

@@ -37,7 +37,17 @@ func paymentWithin(t *testing.T, d time.Duration) *http.Request {
 	return payment().WithContext(ctx)
 }
 
-func TestTheMiddlewaresOutsideGoByWhetherTheHandlerHasFinishedInItsOvertime(t *testing.T) {
+// createdAfter is silentFor, but answers 201 if its context is still alive.
+func createdAfter(d time.Duration) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		silentFor(d).ServeHTTP(w, r)
+		if r.Context().Err() == nil {
+			w.WriteHeader(http.StatusCreated)
+		}
+	})
+}
+
+func TestTheMiddlewaresOutsideKeepTheAnswerOfAHandlerThatHasFinishedInItsOvertime(t *testing.T) {
 	const (
 		track      = "Track"
 		lock       = "New"
@@ -52,11 +62,11 @@ func TestTheMiddlewaresOutsideGoByWhetherTheHandlerHasFinishedInItsOvertime(t *t
 		"a lock inside Idempotent":  {track, idempotent, lock},
 		"two locks without options": {lock, lock},
 	} {
-		for takes, want := range map[time.Duration]int{time.Minute: http.StatusOK, time.Hour: http.StatusInternalServerError} {
+		for takes, want := range map[time.Duration]int{time.Minute: http.StatusCreated, time.Hour: http.StatusInternalServerError} {
 			t.Run(name+"/"+takes.String(), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					g := inMemory(t)
-					h := httpguard.New(g.Class("order", minuteOfOvertime), user)(silentFor(takes))
+					h := httpguard.New(g.Class("order", minuteOfOvertime), user)(createdAfter(takes))
 					for i, kind := range slices.Backward(outside) {
 						switch class := g.Class("outer" + strconv.Itoa(i)); kind {
 						case track:
@@ -75,28 +85,29 @@ func TestTheMiddlewaresOutsideGoByWhetherTheHandlerHasFinishedInItsOvertime(t *t
 	}
 }
 
-// slowToRelease is a store whose releases take 200 ms.
-type slowToRelease struct{ *memstore.Store }
-
-func (s slowToRelease) Release(ctx context.Context, l guard.Lease) error {
-	time.Sleep(200 * time.Millisecond)
-	return s.Store.Release(ctx, l)
+// The middleware commits after the handler, and returns without an answer if its context has ended.
+func TestAMiddlewareThatGivesUpInSilenceAfterAFinishedHandlerIsNoSuccess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, user, committed := inMemory(t), httpguard.Header("User"), false
+		locked := httpguard.New(g.Class("order", minuteOfOvertime), user)(silentFor(2 * time.Second))
+		h := httpguard.Idempotent(g, user, time.Hour)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			locked.ServeHTTP(w, r)
+			committed = r.Context().Err() == nil
+		}))
+		answers(t, h, paymentWithin(t, time.Second), http.StatusInternalServerError)
+		answers(t, h, payment(), http.StatusInternalServerError)
+		assert.False(t, committed)
+	})
 }
 
-// Without the option the outcome stays unknown, since a middleware between the two may have met that deadline.
-func TestADeadlineDuringTheReleaseLeavesASilentHandlerFinishedOnlyWithOvertime(t *testing.T) {
-	for overtime, want := range map[time.Duration]int{time.Minute: http.StatusOK, 0: http.StatusInternalServerError} {
-		t.Run(overtime.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				orders, err := guard.New(slowToRelease{memstore.New()}, guard.RunToCompletion(overtime))
-				require.NoError(t, err)
-				user := httpguard.Header("User")
-				h := httpguard.Idempotent(inMemory(t), user, time.Hour)(httpguard.New(orders, user)(silentFor(0)))
-				answers(t, h, paymentWithin(t, 100*time.Millisecond), want)
-				answers(t, h, payment(), want)
-			})
-		})
-	}
+func TestASilentHandlerHasSucceededIfOnlyItsClientHasLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, user := inMemory(t), httpguard.Header("User")
+		h := httpguard.New(g.Class("account"), user)(httpguard.Idempotent(g, user, time.Hour)(
+			httpguard.New(g.Class("order"), user)(silentFor(2 * time.Second))))
+		answers(t, h, payment().WithContext(hangingUpAfter(t, time.Second)), http.StatusOK)
+		answers(t, h, payment(), http.StatusOK)
+	})
 }
 
 func TestWithOvertimeOnTheInnerOfTwoLocksBothWaitsEndWithTheRequest(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/httpadapter"
-	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // This file gathers the facts about a handler from its context, from a framework's adapter and from the middlewares
@@ -21,6 +20,9 @@ type progress struct {
 	notes    *httpadapter.Notes // They are nil unless the original writer is that of an adapter, such as ginguard.
 	evidence evidence
 
+	isStream  bool          // The handler streams to its client; see noteStream.
+	streaming chan struct{} // It is closed when isStream is set, and nil unless a lock watches for that.
+
 	// The middlewares inside set these, perhaps from another goroutine.
 	finishedInside atomic.Bool // One has seen the handler finish; see noteFinished.
 	statusOmitted  atomic.Bool // One has left out its WriteHeader; see mustOmitStatus.
@@ -30,6 +32,21 @@ func (p *progress) follow(ctx context.Context)        { p.ctx = ctx }
 func (p *progress) useNotes(notes *httpadapter.Notes) { p.notes = notes }
 func (p *progress) noteFinishedInside()               { p.finishedInside.Store(true) }
 func (p *progress) noteStatusOmitted()                { p.statusOmitted.Store(true) }
+
+// watchForStream returns a channel that noteStream closes. It must be called before the handler runs.
+func (p *progress) watchForStream() <-chan struct{} {
+	p.streaming = make(chan struct{})
+	return p.streaming
+}
+
+// noteStream records that the handler has flushed, has hijacked the connection, or writes to a client that has left.
+// Such a handler may have no end but that of its context.
+func (p *progress) noteStream() {
+	if !p.isStream && p.streaming != nil {
+		close(p.streaming)
+	}
+	p.isStream = true
+}
 
 // noteExplicitStatus records that WriteHeader has set the status.
 func (p *progress) noteExplicitStatus() {
@@ -120,13 +137,6 @@ func (p *progress) contextState() contextState {
 
 // hasEnded also counts a deadline that a framework's middleware inside has given the handler.
 func (p *progress) hasEnded() bool { return ended(p.ctx) || p.adapterNotes().Expired }
-
-// wasShielded reports whether guard.RunToCompletion, on this lock or on one inside, has kept the end of the request
-// from the handler that has just returned.
-func (p *progress) wasShielded() bool {
-	hasTimeLeft := scope.HasOvertime(p.ctx) && !p.hasEnded()
-	return hasTimeLeft || p.finishedInside.Load()
-}
 
 // ended reports whether ctx has ended. Like guard.Cause, it does not wait for the timer of a deadline.
 func ended(ctx context.Context) bool {

@@ -2,6 +2,7 @@ package httpguard
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"sync/atomic"
@@ -67,7 +68,17 @@ func (w *writer) WriteHeader(status int) {
 
 func (w *writer) Write(p []byte) (int, error) {
 	w.beginBody(byWrite)
-	return w.buffer.write(p)
+	n, err := w.buffer.write(p)
+	if isFailureOfConnection(err) {
+		w.progress.noteStream()
+	}
+	return n, err
+}
+
+// isFailureOfConnection reports whether the error of a write is more than a mistake of the handler. HTTP/2 exports no
+// error for a client that has left.
+func isFailureOfConnection(err error) bool {
+	return err != nil && !errors.Is(err, http.ErrBodyNotAllowed) && !errors.Is(err, http.ErrContentLength)
 }
 
 // FlushError is where an http.ResponseController flushes. Like the original, it returns http.ErrNotSupported if that
@@ -78,6 +89,7 @@ func (w *writer) FlushError() error {
 		return http.ErrNotSupported
 	}
 	w.beginBody(byFlush)
+	w.progress.noteStream()
 	return w.buffer.flush()
 }
 

@@ -53,6 +53,7 @@ func (w hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	conn, rw, err := control.Hijack()
 	if err == nil {
 		w.buffer.noteHijacked()
+		w.progress.noteStream()
 	}
 	return conn, rw, err
 }

@@ -19,9 +19,11 @@ type Option func(*route)
 
 // MaxWait limits how long a request waits for the lock: 0 or more, default 5 s.
 // 0 means not to wait. A request waits less if the guard's options say so, and never
-// longer than nine tenths of what is left of its context's deadline or until half of
-// the server's WriteTimeout is over, so that the answer can still be sent. The same is true of
-// ReadTimeout if the body cannot arrive until the handler reads it. It panics if d is negative.
+// longer than until half of the server's WriteTimeout is over, so that the answer can still be sent.
+// The same is true of ReadTimeout if the body cannot arrive until the handler reads it. It panics if d is negative.
+//
+// If the request's context has a deadline, the wait leaves the handler half of the time until then. With this option
+// it leaves a tenth.
 //
 // Set it to half of the clients' timeout, which a request does not carry. Otherwise an overloaded route starts
 // its handlers just before their clients hang up.
@@ -29,7 +31,7 @@ func MaxWait(d time.Duration) Option {
 	if d < 0 {
 		panic(fmt.Sprintf("httpguard: MaxWait(%v): want 0 or more", d))
 	}
-	return func(m *route) { m.maxWait = d }
+	return func(m *route) { m.maxWait, m.hasMaxWait = d, true }
 }
 
 // Respond replaces [Error] for all responses that are the middleware's own. f
@@ -87,25 +89,27 @@ func routes(locks *guard.Guard, key Key, opts []Option) func(http.Handler) *rout
 		if next == nil {
 			panic("httpguard: the handler is nil")
 		}
-		if isPlaceholderOfFiber(next) {
-			misplaced.Do(base.logFibersAdaptor)
-		}
 		m := base
 		m.next, m.mistake = next, new(sync.Once)
+		if isPlaceholderOfFiber(next) || isMountedByFiber() {
+			misplaced.Do(m.logFibersAdaptor)
+			m.key, m.mistake = refusingFibersAdaptor(key), &misplaced
+		}
 		return &m
 	}
 }
 
 // route is one handler under a lock.
 type route struct {
-	locks   *guard.Guard
-	key     Key
-	maxWait time.Duration
-	ahead   int64
-	respond func(http.ResponseWriter, *http.Request, error)
-	frees   []func(status int, header http.Header) bool
-	next    http.Handler
-	mistake *sync.Once // logged
+	locks      *guard.Guard
+	key        Key
+	maxWait    time.Duration
+	hasMaxWait bool // The program has chosen maxWait.
+	ahead      int64
+	respond    func(http.ResponseWriter, *http.Request, error)
+	frees      []func(status int, header http.Header) bool
+	next       http.Handler
+	mistake    *sync.Once // logged
 }
 
 func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -125,7 +129,7 @@ func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	x := m.newExchange(w, r, body)
 	ctx, _ := labelled(r)
-	err = guard.Do(ctx, name.Wait(m.patience(ctx, began, more)), x.run)
+	err = guard.Do(x.asHandler(ctx), name.Wait(m.patience(ctx, began, more)), x.run)
 	switch {
 	case x.ran:
 		x.answer(err)
@@ -174,7 +178,11 @@ func (m *route) patience(ctx context.Context, began time.Time, reads bool) time.
 	d := m.maxWait
 	if by, ok := ctx.Deadline(); ok {
 		left := time.Until(by)
-		d = min(d, left-left/10)
+		forHandler := left / 2
+		if m.hasMaxWait {
+			forHandler = left / 10
+		}
+		d = min(d, left-forHandler)
 	}
 	s, ok := ctx.Value(http.ServerContextKey).(*http.Server)
 	if ok && s.WriteTimeout > 0 {

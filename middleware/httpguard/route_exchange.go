@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"strings"
 
 	"github.com/holdfast-go/holdfast/internal/scope"
 )
@@ -17,14 +18,28 @@ type exchange struct {
 	before  http.Header   // It is the header as the handler found it.
 	out     writer
 
-	ran, aborted, shielded bool
-	unfinished             bool // The handler may have been cut short.
+	ran, aborted bool
+	unfinished   bool // The handler may have been cut short.
 }
 
 func (m *route) newExchange(w http.ResponseWriter, r *http.Request, body io.ReadCloser) *exchange {
 	x := &exchange{route: m, request: r, body: body, before: maps.Clone(w.Header())}
 	x.out.wrap(w, r, underNew)
 	return x
+}
+
+// asHandler returns the context with which the lock is requested. It lets the handler outlast its client, unless the
+// handler streams.
+func (x *exchange) asHandler(ctx context.Context) context.Context {
+	if asksForEvents(x.request) {
+		return ctx
+	}
+	return &scope.Handler{Context: ctx, KeepsDeadline: true, Streaming: x.out.progress.watchForStream()}
+}
+
+// asksForEvents reports whether r is that of an EventSource, whose handler may not flush before its first event.
+func asksForEvents(r *http.Request) bool {
+	return r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/event-stream")
 }
 
 // run calls the handler, and returns an error if that has left its response unfinished.
@@ -46,7 +61,7 @@ func (x *exchange) run(ctx context.Context) error {
 	x.aborted = x.route.run(x.out.expose(), inner)
 	returned = true
 	cause := x.out.unfinished()
-	x.unfinished, x.shielded = cause != nil, x.out.progress.wasShielded()
+	x.unfinished = cause != nil
 	if x.unfinished {
 		return cause // With an unfinishedError, work around the route would take a deadline for a lost lock.
 	}
@@ -71,7 +86,7 @@ func (x *exchange) answer(err error) {
 		out.breakOff()
 	case err == nil:
 		out.buffer.end()
-		noteFinished(out.buffer.original, x.request, x.shielded)
+		noteFinished(out.buffer.original, x.request)
 	case out.buffer.delivery == hijacked, out.buffer.status >= http.StatusInternalServerError: // Such a status promises nothing.
 		out.buffer.end()
 	default:

@@ -263,7 +263,7 @@ func TestInsideATimeoutHandlerARefusalComesBeforeItsLimit(t *testing.T) {
 		w, _ := serve(http.TimeoutHandler(routed(byID(l), unreached(t)), time.Second, "too late"), get(t.Context(), "/orders/42"))
 		assert.Equal(t, 409, w.Code)
 		assert.Equal(t, "contended", problemIn(t, w).Code)
-		assert.Equal(t, 900*time.Millisecond, time.Since(start))
+		assert.Equal(t, 500*time.Millisecond, time.Since(start))
 		require.NoError(t, l.Close(t.Context()))
 	})
 }

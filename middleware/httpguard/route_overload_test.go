@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -96,7 +97,13 @@ func TestARouteThatAnswersInSpiteOfItsDeadlinePassesNobodyOver(t *testing.T) {
 
 func TestMaxWaitOfHalfTheClientsTimeoutKeepsAnOverloadedRouteUseful(t *testing.T) {
 	route := overloadedRoute{giveUp: giveUpWith(http.StatusInternalServerError), hangsUp: true}
-	assert.Less(t, route.play(t).Useful(), 0.2, "the route cannot see the timeout")
+	assert.Less(t, usefulInTime(route.play(t)), 0.2, "the route cannot see the timeout")
 	route.options = []httpguard.Option{httpguard.MaxWait(peakTimeout / 2)}
-	assert.GreaterOrEqual(t, route.play(t).Useful(), 0.99)
+	assert.GreaterOrEqual(t, usefulInTime(route.play(t)), 0.99)
+}
+
+// usefulInTime is Useful without the work that has finished after its client had left.
+func usefulInTime(result peak.Result) float64 {
+	result.Outcomes = slices.DeleteFunc(result.Outcomes, func(o peak.Outcome) bool { return o.Ended > o.At+o.Timeout })
+	return result.Useful()
 }

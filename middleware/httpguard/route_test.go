@@ -139,8 +139,8 @@ func TestEveryRequestIsAnsweredByWhatBecameOfItsLock(t *testing.T) {
 			result: guard.ResultTimeout, errorType: "timeout",
 		},
 		{
-			name: "held for longer than nine tenths of the deadline", ctx: timeout(time.Second), before: held(time.Minute),
-			status: 409, code: "contended", retry: [2]int{5, 6}, after: 900 * time.Millisecond,
+			name: "held for longer than half of the deadline", ctx: timeout(time.Second), before: held(time.Minute),
+			status: 409, code: "contended", retry: [2]int{5, 6}, after: 500 * time.Millisecond,
 			result: guard.ResultTimeout, errorType: "timeout",
 		},
 		{

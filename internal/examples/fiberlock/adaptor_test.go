@@ -27,23 +27,53 @@ func (s shop) reportHeld(t *testing.T) fiber.Handler {
 	}
 }
 
-func TestTheAdaptorForMiddlewaresIsLoggedOnce(t *testing.T) {
+func TestTheAdaptorForMiddlewaresIsRefusedAndLoggedOnce(t *testing.T) {
 	s, key := newShop(t), httpguard.Query("id")
+	chained, late := httpguard.New(s.orders, key), httpguard.New(s.orders, key)
 	for name, middleware := range map[string]func(http.Handler) http.Handler{
-		"New":        httpguard.New(s.orders, key),
-		"Idempotent": httpguard.Idempotent(s.orders, key, time.Hour),
-		"Track":      httpguard.Track(s.orders),
+		"New":                           httpguard.New(s.orders, key),
+		"New with a path value":         httpguard.New(s.orders, httpguard.Int("id")),
+		"Idempotent":                    httpguard.Idempotent(s.orders, key, time.Hour),
+		"New before another middleware": func(next http.Handler) http.Handler { return chained(HTTPMiddleware(next)) },
+		"New that is applied for each request": func(next http.Handler) http.Handler {
+			return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { late(next).ServeHTTP(w, r) })
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			logged := captureLog(t)
-			app := route(adaptor.HTTPMiddleware(middleware), s.reportHeld(t))
+			app := route(adaptor.HTTPMiddleware(middleware), func(*fiber.Ctx) error {
+				assert.Fail(t, "the handler has run")
+				return nil
+			})
 			for _, attempt := range []string{"first", "second"} {
-				assert.Equal(t, "false", post(t, app, "/orders/42?id=42", "Idempotency-Key", attempt).body)
+				got := post(t, app, "/orders/42?id=42", "Idempotency-Key", attempt)
+				assert.Equal(t, http.StatusInternalServerError, got.status)
+				assert.Contains(t, got.body, `"code":"invalid"`)
 			}
 			require.Equal(t, 1, strings.Count(logged.String(), "\n"), logged)
-			assert.Regexp(t, "level=ERROR .*adaptor.HTTPMiddleware.* class=order", logged.String())
+			assert.Regexp(t, "level=ERROR .* class=order .*adaptor.HTTPMiddleware", logged.String())
 		})
 	}
+}
+
+func TestTheAdaptorForMiddlewaresServesARequestThatNeedsNoLock(t *testing.T) {
+	s, skip := newShop(t), func(*http.Request) ([]string, error) { return nil, httpguard.ErrSkip }
+	for name, middleware := range map[string]func(http.Handler) http.Handler{
+		"ErrSkip": httpguard.New(s.orders, skip),
+		"Track":   httpguard.Track(s.orders),
+	} {
+		logged := captureLog(t)
+		assert.Equal(t, "false", post(t, route(adaptor.HTTPMiddleware(middleware), s.reportHeld(t)), "/orders/42").body, name)
+		assert.Contains(t, logged.String(), "adaptor.HTTPMiddleware", name)
+	}
+}
+
+// Routers such as gorilla/mux apply a middleware for each request, here while the adaptor is still on the stack.
+func TestAWholeHandlerIsLockedBehindAnUnrelatedAdaptor(t *testing.T) {
+	s := newShop(t)
+	lock, ofFiber := httpguard.New(s.orders, httpguard.Query("id")), adaptor.FiberHandler(s.reportHeld(t))
+	whole := adaptor.HTTPHandlerFunc(func(w http.ResponseWriter, r *http.Request) { lock(ofFiber).ServeHTTP(w, r) })
+	assert.Equal(t, "true", post(t, route(adaptor.HTTPMiddleware(HTTPMiddleware), whole), "/orders/42?id=42").body)
 }
 
 // Such a response breaks off by a panic, from which fasthttp itself does not recover.

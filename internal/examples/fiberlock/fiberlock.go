@@ -22,8 +22,8 @@
 //   - There is no Idempotent and no Track. Fiber's own idempotency and cache go before the lock, and would store its
 //     refusals. To prevent that, mount the function refusalAsError of fiberlock_test.go between them and the lock.
 //
-// A whole net/http handler in adaptor.HTTPHandler(lock(handler)) is locked too, but has no path values and is cancelled as
-// soon as Fiber shuts down. It needs Fiber's recover, or a response that breaks off ends the process.
+// A whole net/http handler in adaptor.HTTPHandler(lock(handler)) is locked too, but has no path values and is cancelled a
+// minute after Fiber has begun to shut down. It needs Fiber's recover, or a response that breaks off ends the process.
 package fiberlock
 
 import (

@@ -49,11 +49,10 @@ func TestTwoReplicasLoseNoUpdate(t *testing.T) {
 	}
 }
 
-func TestTwoReplicasWithTheAdaptorForMiddlewaresLoseUpdates(t *testing.T) {
-	adapted := func(orders *guard.Guard, handler fiber.Handler) []fiber.Handler {
-		return []fiber.Handler{adaptor.HTTPMiddleware(httpguard.New(orders, httpguard.Query("id"), patient)), handler}
-	}
-	assert.Less(t, countUnder(t, adapted), clients*postsOfClient)
+// This shows that the clients overlap, so that the test above proves something.
+func TestTwoReplicasWithoutALockLoseUpdates(t *testing.T) {
+	unlocked := func(_ *guard.Guard, handler fiber.Handler) []fiber.Handler { return []fiber.Handler{handler} }
+	assert.Less(t, countUnder(t, unlocked), clients*postsOfClient)
 }
 
 // countUnder lets the clients raise the counters through two replicas, and returns their sum. Every request succeeds.

@@ -39,17 +39,23 @@ func (o *order) pay(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func TestADoubleClickIsChargedOnceOnlyWithRunToCompletion(t *testing.T) {
+func TestADoubleClickIsChargedOnceUnlessTheRouteOptsOut(t *testing.T) {
 	for router, mount := range routers {
-		for overtime, wantCharges := range map[time.Duration]int{time.Minute: 1, 0: 2} {
-			t.Run(router+"/"+overtime.String(), func(t *testing.T) {
+		for name, tc := range map[string]struct {
+			options []guard.Option
+			charges int
+		}{
+			"no option":          {charges: 1},
+			"RunToCompletion(0)": {options: []guard.Option{guard.RunToCompletion(0)}, charges: 2},
+		} {
+			t.Run(router+"/"+name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					store, o := memstore.New(), &order{}
 					click := func(ctx context.Context) int {
 						locks, err := guard.New(store) // Each click reaches another replica.
 						assert.NoError(t, err)
 						w := httptest.NewRecorder()
-						route := mount(locks.Class("order", guard.RunToCompletion(overtime)), o.pay)
+						route := mount(locks.Class("order", tc.options...), o.pay)
 						route.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodPost, "/orders/42", http.NoBody))
 						return w.Code
 					}
@@ -60,7 +66,39 @@ func TestADoubleClickIsChargedOnceOnlyWithRunToCompletion(t *testing.T) {
 					hangUp()
 					assert.Equal(t, http.StatusOK, click(t.Context()))
 					clicks.Wait()
-					assert.Equal(t, wantCharges, o.charges)
+					assert.Equal(t, tc.charges, o.charges)
+				})
+			})
+		}
+	}
+}
+
+func TestEveryRouterEndsAHandlerAMinuteAfterItsClientUnlessItStreams(t *testing.T) {
+	wait := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+	stream := func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusOK)
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
+	}
+	for router, mount := range routers {
+		for name, tc := range map[string]struct {
+			handler         http.HandlerFunc
+			deadline, takes time.Duration
+		}{
+			"a hang-up":  {wait, time.Hour, time.Second + time.Minute},
+			"a deadline": {wait, time.Second / 2, time.Second / 2},
+			"a stream":   {stream, time.Hour, time.Second},
+		} {
+			t.Run(router+"/"+name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					locks, err := guard.New(memstore.New())
+					require.NoError(t, err)
+					ctx, hangUp := context.WithTimeout(t.Context(), tc.deadline)
+					defer time.AfterFunc(time.Second, hangUp).Stop()
+					began := time.Now()
+					r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/orders/42", http.NoBody)
+					mount(locks, tc.handler).ServeHTTP(httptest.NewRecorder(), r)
+					assert.Equal(t, tc.takes, time.Since(began))
 				})
 			})
 		}
@@ -79,30 +117,36 @@ func postWithDeadline(t *testing.T, store guard.Store, overtime time.Duration, r
 	return received{w.Code, w.Body.String(), w.Header().Get("Idempotent-Replayed") != ""}
 }
 
-// Such a handler looks the same whether it has finished or not, and only the lock inside Idempotent knows which.
-func TestIdempotentStoresTheAnswerOfASilentHandlerOnlyIfItHasFinishedInItsOvertime(t *testing.T) {
+// A silent handler looks like a middleware that has given up, so only a status shows that the work has finished.
+func TestIdempotentStoresASuccessAfterTheDeadlineOnlyIfTheHandlerHasChosenAStatus(t *testing.T) {
 	silent := func(_ http.ResponseWriter, r *http.Request) { query(r.Context()) }
-	for router, route := range map[string]func(middlewares) http.Handler{
-		"net/http": func(m middlewares) http.Handler { return m.wrap(http.HandlerFunc(silent)) },
-		"gin":      func(m middlewares) http.Handler { return behindGin(m, gin.WrapF(silent)) },
-		"echo 5":   func(m middlewares) http.Handler { return plainOnEcho(behindEcho5, silent)(m, 0) },
-		"echo 4":   func(m middlewares) http.Handler { return plainOnEcho(behindEcho4, silent)(m, 0) },
+	answering := func(w http.ResponseWriter, r *http.Request) {
+		query(r.Context())
+		w.WriteHeader(http.StatusOK)
+	}
+	for router, mount := range map[string]func(middlewares, http.HandlerFunc) http.Handler{
+		"net/http": func(m middlewares, h http.HandlerFunc) http.Handler { return m.wrap(h) },
+		"gin":      func(m middlewares, h http.HandlerFunc) http.Handler { return behindGin(m, gin.WrapF(h)) },
+		"echo 5":   func(m middlewares, h http.HandlerFunc) http.Handler { return plainOnEcho(behindEcho5, h)(m, 0) },
+		"echo 4":   func(m middlewares, h http.HandlerFunc) http.Handler { return plainOnEcho(behindEcho4, h)(m, 0) },
 	} {
-		t.Run(router+"/finished", func(t *testing.T) {
+		t.Run(router+"/a status", func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				store := memstore.New()
+				store, route := memstore.New(), func(m middlewares) http.Handler { return mount(m, answering) }
 				assert.Equal(t, received{status: http.StatusOK}, postWithDeadline(t, store, exportTakes, route))
 				assert.Equal(t, received{status: http.StatusOK, replayed: true}, postWithDeadline(t, store, exportTakes, route))
 			})
 		})
-		t.Run(router+"/cut short", func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				store := memstore.New()
-				for range 2 {
-					assert.Equal(t, http.StatusInternalServerError, postWithDeadline(t, store, exportTakes/2, route).status)
-				}
+		for _, overtime := range []time.Duration{exportTakes, exportTakes / 2} {
+			t.Run(router+"/silence with "+overtime.String(), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					store, route := memstore.New(), func(m middlewares) http.Handler { return mount(m, silent) }
+					for range 2 {
+						assert.Equal(t, http.StatusInternalServerError, postWithDeadline(t, store, overtime, route).status)
+					}
+				})
 			})
-		})
+		}
 	}
 }
 

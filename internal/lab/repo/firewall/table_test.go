@@ -40,7 +40,7 @@ var table = []row{
 	{"internal/backoffmark", backoff, "it knows the mark of backoff v5 without importing that"},
 	{"internal/jitter", "", "it only draws random durations"},
 	{"internal/luatext", "", "it only removes the comments of scripts"},
-	{"internal/scope", "", "it only defines context keys"},
+	{"internal/scope", "", "it only defines contexts, their keys, and errors to match"},
 	{"internal/httpadapter", "internal/scope", "it knows no framework and no lock"},
 	{"internal/untraced", "", "it only marks contexts, so that no store builds OpenTelemetry"},
 	{"internal/advice", "", "it words errors for Go programs and for the command"},
