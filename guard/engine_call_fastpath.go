@@ -71,7 +71,7 @@ func checkCall(ctx context.Context, n Name) error {
 // endRefused notifies the work around c and the observers that c ends before its work. It returns the error
 // of the call.
 func (c *call) endRefused(cause error) error {
-	err := notBegun(c.name, cause)
+	err := c.outer.innerError(notBegun(c.name, cause))
 	c.noteNotBegun(err)
 	c.reportRefused(err)
 	return err

@@ -16,7 +16,7 @@ func trackWork(ctx context.Context, g *Guard) (_ context.Context, done func(), _
 	c := &call{demand: demand{guard: g, name: tracked, ctx: ctx, began: time.Now(), plan: plainLock}, outer: enclosing(ctx)}
 	if !c.track() {
 		c.noteTrouble(ErrClosed)
-		return nil, nil, ErrClosed
+		return nil, nil, c.outer.innerError(ErrClosed)
 	}
 	var stops []func() bool
 	for outer := c.outer; outer != nil; outer = outer.outer {

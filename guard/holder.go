@@ -44,7 +44,7 @@ func Holder(ctx context.Context, n Name) (s State, held bool, err error) {
 	})
 	n.noteInner(ctx, "Holder", began, err)
 	if err != nil {
-		return State{}, false, err
+		return State{}, false, enclosing(ctx).innerError(err)
 	}
 	for _, h := range holders {
 		if !h.Rests && (!held || h.Token < s.Token) { // The store's order may change between calls.
@@ -82,7 +82,7 @@ func WatchHolder(ctx context.Context, n Name) iter.Seq2[State, error] {
 			case <-ctx.Done(): // Holder returns the cause.
 			case <-n.ClosedFor(ctx):
 				n.noteInner(ctx, "Holder", time.Now(), ErrClosed)
-				yield(State{}, ErrClosed)
+				yield(State{}, enclosing(ctx).innerError(ErrClosed))
 				return
 			}
 		}
@@ -103,5 +103,6 @@ func Break(ctx context.Context, n Name, token fence.Token) error {
 	if !ok {
 		return errNoInspector
 	}
-	return n.guard.retryRequest(ctx, n.name, func(ctx context.Context) error { return inspector.Break(ctx, n.name, token) })
+	err := n.guard.retryRequest(ctx, n.name, func(ctx context.Context) error { return inspector.Break(ctx, n.name, token) })
+	return enclosing(ctx).innerError(err)
 }

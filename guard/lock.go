@@ -81,7 +81,7 @@ func (l *Lock) Extend(ctx context.Context) error {
 		began := time.Now()
 		if err := l.call.term.Renew(ctx); l.call.term.Valid() {
 			Name{guard: l.call.guard, name: l.call.name}.noteInner(ctx, "Extend", began, err)
-			return err
+			return l.call.innerError(err)
 		}
 	}
 	return l.call.lostError()

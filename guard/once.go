@@ -80,7 +80,7 @@ func OncePer(ctx context.Context, n Name, period time.Duration, fn func(context.
 	o := &once{name: n, period: period, coolDown: period / 10 * 9, called: time.Now()}
 	ran, err = o.do(ctx, fn)
 	if !ran {
-		err = notBegun(n.name, err)
+		err = enclosing(ctx).innerError(notBegun(n.name, err))
 	}
 	return ran, err
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"strconv"
 	"strings"
 	"time"
 
@@ -52,7 +51,7 @@ func (c call) run(ctx context.Context, req any, streams bool, work func(context.
 	if err != nil && !ran {
 		return c.refuse(ctx, err)
 	}
-	return withoutLockText(c.answer(err, own, inside, mine))
+	return withoutLockText(c.answer(ctx, err, own, inside, mine))
 }
 
 // methodName names a call in the error of a shutdown.
@@ -115,13 +114,14 @@ func (c call) refuse(ctx context.Context, err error) error {
 
 // answer is the one to a call that ran: err is what the lock made of own, which
 // is what the handler returned. inside is the error of a call that has interrupted it, or nil.
-func (c call) answer(err, own, inside error, mine bool) error {
+func (c call) answer(ctx context.Context, err, own, inside error, mine bool) error {
 	gone := errors.Is(err, guard.ErrLost)
 	st, has := status.FromError(own)
 	misleads := own != nil && has && saysNotRun(st) // it is that of a call that the handler made
 	cutShort := inside != nil && !has
-	if gone || misleads || cutShort || errors.Is(inside, guard.ErrLost) || errors.Is(own, fence.ErrStale) {
-		c.pushBack(-1)
+	lostALock := gone || errors.Is(inside, guard.ErrLost) || errors.Is(own, fence.ErrStale)
+	if lostALock || misleads || cutShort || passesForRefusal(ctx, own) {
+		c.forbidRetry(ctx)
 	}
 	// A cancellation is what work does when its context ends, not what it chose.
 	if own != nil && has && st.Code() != codes.Canceled && !misleads {
@@ -150,24 +150,6 @@ func (c call) answer(err, own, inside error, mine bool) error {
 func presented(ctx context.Context, err error) bool {
 	var stale *fence.StaleError
 	return errors.As(err, &stale) && stale.Presented == fence.For(ctx, stale.Name)
-}
-
-// pushBack tells a client with a retry policy when to try again, in ms, or with
-// -1 that it must not.
-//
-// Source: gRPC proposal A6, https://github.com/grpc/proposal/blob/master/A6-client-retries.md
-func (c call) pushBack(ms int64) {
-	c.trailer(metadata.Pairs("grpc-retry-pushback-ms", strconv.FormatInt(ms, 10)))
-}
-
-// pushbackFor returns delay in ms, or -1 if a retry after it would have too little time. The
-// deadline spans all attempts, so a client that sleeps past it reports DEADLINE_EXCEEDED and no
-// longer knows that the call did not run.
-func pushbackFor(ctx context.Context, delay time.Duration) int64 {
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < delay+min(delay, time.Second) {
-		return -1
-	}
-	return delay.Milliseconds()
 }
 
 // report logs a mistake in the program, about which the client learns nothing,

@@ -17,8 +17,9 @@ import (
 //
 // ran says whether the function under the lock was called. If it was, every error of a lock or a
 // fence becomes INTERNAL, even the guard.ErrHeld of an inner lock, because a retry could repeat
-// work. A bad lock name is INTERNAL too, so validate the request first. In a handler that may
-// take several locks, use [StatusContext].
+// work. The same is true, whatever ran says, of a lock that was requested with the context of another
+// lock's work. A bad lock name is INTERNAL too, so validate the request first. In a handler that may
+// take several locks one after the other, use [StatusContext].
 //
 // ok is false if err is nil, or is the function's own error and has nothing to do with locks.
 func Status(err error, ran bool) (st *status.Status, ok bool) {
@@ -26,7 +27,10 @@ func Status(err error, ran bool) (st *status.Status, ok bool) {
 		return nil, false
 	}
 	v := refusalOf(err)
+	isRefusal := v == contended || v == unavailable || v == closed
 	switch {
+	case !ran && isRefusal && errors.Is(err, scope.ErrInWork):
+		v = inner
 	case !ran:
 		for _, ended := range []error{context.Canceled, context.DeadlineExceeded} {
 			if v == other && errors.Is(err, ended) {
@@ -39,7 +43,7 @@ func Status(err error, ran bool) (st *status.Status, ok bool) {
 		v = staleOwn
 	case errors.Is(err, fence.ErrMissing):
 		v = missing
-	case v == contended, v == unavailable, v == closed, saysNotRun(status.Convert(err)):
+	case isRefusal, saysNotRun(status.Convert(err)):
 		v = inner
 	case v == other, v == badKey:
 		return nil, false

@@ -54,6 +54,20 @@ func TestStatusInvitesARetryOnlyIfTheWorkDidNotRun(t *testing.T) {
 	assert.False(t, ok)
 }
 
+func TestStatusInvitesNoRetryForALockThatWorkHasAskedFor(t *testing.T) {
+	locks, err := guard.New(memstore.New(), guard.NoWait())
+	require.NoError(t, err)
+	holder, err := guard.Acquire(t.Context(), locks.Name("stock"))
+	require.NoError(t, err)
+	defer holder.Release()
+	reserve := func(ctx context.Context) error { return guard.Do(ctx, locks.Name("stock"), context.Cause) }
+
+	st, _ := grpcguard.Status(reserve(t.Context()), false)
+	assert.Equal(t, codes.Aborted, st.Code())
+	st, _ = grpcguard.Status(guard.Do(t.Context(), locks.Name("order"), reserve), false)
+	assert.Equal(t, codes.Internal, st.Code())
+}
+
 func TestStatusContextInvitesNoRetryOnceWorkHasBegun(t *testing.T) {
 	locks, err := guard.New(memstore.New())
 	require.NoError(t, err)

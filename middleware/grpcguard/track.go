@@ -3,6 +3,7 @@ package grpcguard
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -21,7 +22,8 @@ import (
 // A call that arrives once the Guard accepts no new work gets UNAVAILABLE, for any method. If the shutdown
 // runs out of time it cancels the call's context. An error without a status becomes INTERNAL after that, or
 // after a lock of the handler was lost or unreachable. So does a [Status] that says that the call did not
-// run, once the handler has acquired a lock other than that of guard.Remember.
+// run, once the handler has acquired a lock other than that of guard.Remember. From then on, the handler's own ABORTED
+// or UNAVAILABLE gets the pushback -1 unless it has a RetryInfo.
 //
 // TrackUnary panics if locks is nil or has an option that is out of range.
 func TrackUnary(locks *guard.Guard) grpc.UnaryServerInterceptor {
@@ -74,6 +76,7 @@ func (c call) track(ctx context.Context, locks *guard.Guard, work func(context.C
 		return closed.fail(err, closed.retryIn(err))
 	}
 	defer done()
+	ctx = context.WithValue(ctx, forbidOnceKey{}, new(sync.Once))
 	own := work(ctx)
 	if own == nil {
 		return nil
@@ -92,9 +95,10 @@ func (c call) track(ctx context.Context, locks *guard.Guard, work func(context.C
 	case cancelled: // The handler has chosen its status.
 	case !hasStatus && inside != nil:
 		own = interruptionOf(inside).fail(own, 0)
+	case scope.Progressed(ctx) && passesForRefusal(ctx, own): // The status stays, but work has run.
 	default:
 		return own
 	}
-	c.pushBack(-1)
+	c.forbidRetry(ctx)
 	return own
 }

@@ -44,9 +44,15 @@ type problem struct {
 // A fence.ErrStale gives 412 if the refused token came with r (see [Presented]) or err matches
 // [ErrBadRequest] too. Otherwise it counts as a lost lease, and so does a context that ended
 // because the lease was lost. Unknown errors give 500, with the code lost if r is under a lock whose
-// lease was lost. Inside a handler that runs under a lock, errors that normally give 409 or 503 give
-// 500 too: those statuses promise that the request was not processed, but the handler has already
-// begun. The same is true under [Track] once any work of the request has begun under a lock.
+// lease was lost.
+//
+// 409 and 503 promise that the request was not processed. So Error gives 500 in their place once work may have run:
+//
+//   - inside a handler that runs under a lock, and under [Track] once any work of the request has begun under one,
+//   - for the error of a call that work under a lock has made with its context, such as an inner lock or a guard.Save,
+//   - for a deadline, unless it has ended a wait for a lock or for the store.
+//
+// Without Track, Error cannot know of work that had ended before the call which failed.
 func Error(w http.ResponseWriter, r *http.Request, err error) {
 	p := problemOf(r, err)
 	if p.Code == "lost" || p.Code == "fence_stale" && p.Status == http.StatusInternalServerError {
@@ -75,17 +81,17 @@ const docs = "https://pkg.go.dev/github.com/holdfast-go/holdfast/"
 func problemOf(r *http.Request, err error) problem {
 	var lack *lackError
 	silent, _ := errors.AsType[*unfinishedError](err)
-	gone := errors.Is(err, context.Canceled)
+	gone, ran := errors.Is(err, context.Canceled), mayHaveRun(r, err)
 	cutByShutdown := (gone || errors.Is(err, guard.ErrClosed)) && errors.Is(context.Cause(r.Context()), guard.ErrClosed)
 	refusedByShutdown := cutByShutdown && errors.Is(err, guard.ErrClosed) && !errors.Is(err, guard.ErrLost)
 	switch {
 	case errors.Is(err, errStopped): // while it waited, whatever the cause says
 		return shuttingDown
-	case refusedByShutdown && !begun(r):
+	case refusedByShutdown && !ran:
 		return shuttingDown
 	case clientLeft(r, err):
 		return problem{Status: statusClientGone}
-	case silent != nil && !errors.Is(silent.cause, guard.ErrLost), cutByShutdown && begun(r):
+	case silent != nil && !errors.Is(silent.cause, guard.ErrLost), cutByShutdown && ran:
 		return outcomeUnknown
 	case errors.Is(err, fence.ErrStale) && fromClient(r, err):
 		return problem{docs + "fence#ErrStale", "Stale fencing token", http.StatusPreconditionFailed,
@@ -110,7 +116,7 @@ func problemOf(r *http.Request, err error) problem {
 			"The request has no usable lock key.", "invalid", 0}
 	case gone && r.Context().Err() != nil:
 		return problem{Status: statusClientGone}
-	case begun(r):
+	case ran:
 		return internalError(r, err)
 	case errors.Is(err, guard.ErrHeld):
 		return problem{docs + "guard#ErrHeld", "Locked", http.StatusConflict,
@@ -172,6 +178,16 @@ func begun(r *http.Request) bool {
 		return scope.Progressed(v.out.progress.ctx) || v.unlocked.Load()
 	}
 	return false
+}
+
+// mayHaveRun reports whether err must not be answered with "not processed".
+func mayHaveRun(r *http.Request, err error) bool {
+	if ran, known := r.Context().Value(begunKey{}).(bool); known { // A middleware knows whether its own handler has run.
+		return ran
+	}
+	endedAWait := errors.Is(err, scope.ErrWaitEnded) || errors.Is(err, guard.ErrUnavailable)
+	workTimedOut := errors.Is(err, context.DeadlineExceeded) && !endedAWait
+	return begun(r) || errors.Is(err, scope.ErrInWork) || workTimedOut
 }
 
 // retryIn is more than 0 also where nothing is known of the holder.

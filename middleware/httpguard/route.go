@@ -207,7 +207,7 @@ func (m *route) refuse(w http.ResponseWriter, r *http.Request, body io.ReadClose
 		m.mistake.Do(func() { slog.Error("httpguard: a route cannot be locked", "class", m.locks.Label(), "error", err) })
 	}
 	ctx := r.Context()
-	if begun(r) { // by a middleware around this one: its handler is what did not run
+	if mayHaveRun(r, err) { // Only the work around this middleware has run, and not its handler.
 		ctx = context.WithValue(ctx, begunKey{}, false)
 	}
 	m.callRespond(ctx, w, r, body, err)
