@@ -26,6 +26,9 @@ type Notes struct {
 	// Failed is set by the adapter if the handler has reported a failure that its response does not show.
 	Failed bool
 
+	// Revoked is set by the adapter if a failure was reported when the status could no longer be changed.
+	Revoked bool
+
 	// Delegated is set by the adapter if the handler has returned an error, which its framework will answer. Unlike
 	// silence, that is an answer, even if the response has not begun.
 	Delegated bool

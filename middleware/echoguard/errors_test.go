@@ -241,3 +241,25 @@ func TestAnOverloadedRouteWhoseHandlerReturnsTheErrorOfItsDeadlineStaysUseful(t 
 		})
 	})
 }
+
+func TestACommitThatFailsAfterTheAnswerIsNoSuccess(t *testing.T) {
+	onBoth(t, func(t *testing.T, v version) {
+		failures := map[string]handler{"an error": func(echoContext) error { return errDeclined }}
+		if v.major == 4 { // The Response of echo 5 keeps no trace of a second status.
+			failures["JSON"] = func(c echoContext) error { return c.JSON(http.StatusInternalServerError, "not committed") }
+		}
+		for name, fail := range failures {
+			for _, order := range []string{"lock", "idempotent", "track idempotent lock"} {
+				router := v.route(newLocks(t), order, func(c echoContext) error {
+					assert.NoError(t, c.JSON(http.StatusCreated, paid))
+					return fail(c)
+				})
+				for range 2 {
+					w := post(t.Context(), router)
+					assert.Equal(t, http.StatusInternalServerError, w.Code, "%s under %s", name, order)
+					assert.Contains(t, w.Body.String(), `"code":"lost"`, "%s under %s", name, order)
+				}
+			}
+		}
+	})
+}

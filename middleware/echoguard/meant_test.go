@@ -45,6 +45,14 @@ func (c *comparison) allowMeantDifference(t *testing.T) {
 	case idempotent && c.method == http.MethodPost && c.path != "/missing" && slices.Contains(unanswered, c.way):
 		c.allowAnswerInsideIdempotent()
 
+	case (idempotent || c.uses("lock")) && slices.Contains(revoked, c.way):
+		// These are faults, and their success is still held back.
+		assert.Equal(t, http.StatusInternalServerError, c.got.Status)
+		assert.Contains(t, c.got.Body, `\"code\":\"lost\"`)
+		assert.Equal(t, 1, strings.Count(c.got.Body, "{"), "one body: %s", c.got.Body)
+		assert.False(t, c.got.Broken)
+		c.want = c.got
+
 	case c.way == "two answers" && strings.Contains(c.stack, "gzip-large"):
 		// The first status counts. Without holdfast the last one does for as long as this Gzip holds the body back.
 		assert.Contains(t, []int{c.want.Status, http.StatusBadRequest}, c.got.Status)
@@ -58,6 +66,9 @@ func (c *comparison) allowMeantDifference(t *testing.T) {
 		}
 	}
 }
+
+// revoked are the ways that return an error after a success.
+var revoked = []string{"a stream that fails", "an error after a row", "an error after the answer"}
 
 // unanswered are the ways that return an error and have written nothing.
 var unanswered = []string{

@@ -78,7 +78,7 @@ func (x *exchange) endChain(given *http.Request) {
 	}
 	x.returned = true
 	x.handler.end()
-	x.notes.Failed = x.failed()
+	x.notes.Failed, x.notes.Revoked = x.failed(), x.progress.failedLate
 }
 
 // finish leaves the gin.Context as the middlewares outside would find it without this one.

@@ -70,6 +70,14 @@ func (c *comparison) allowMeantDifference(t *testing.T) {
 			c.want.Logged = c.got.Logged
 		}
 
+	case (idempotent || c.uses("lock")) && c.way == "500 after a row":
+		// That is a fault, and the success is still held back.
+		assert.Equal(t, http.StatusInternalServerError, c.got.Status)
+		assert.Equal(t, http.StatusInternalServerError, c.got.Logged.Status)
+		assert.Contains(t, c.got.Body, `\"code\":\"lost\"`)
+		assert.NotContains(t, c.got.Body, "row")
+		c.want = c.got
+
 	case c.standsInsideGzip() && c.way == "500 after a row":
 		// gzip would take the late status for the real one, and leave its stream unfinished.
 		assert.Equal(t, http.StatusOK, c.got.Status)

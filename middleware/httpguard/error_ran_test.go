@@ -50,8 +50,10 @@ func failingCalls(t *testing.T) map[string]failingCall {
 	value := func(context.Context) (int, error) { return 1, nil }
 	const conflict, unavailable = http.StatusConflict, http.StatusServiceUnavailable
 	return map[string]failingCall{
-		"Do":           {func(ctx context.Context) error { return guard.Do(ctx, held, context.Cause) }, conflict},
-		"All":          {func(ctx context.Context) error { return guard.All(ctx, []guard.Name{busy.Name("a"), held}, context.Cause) }, conflict},
+		"Do": {func(ctx context.Context) error { return guard.Do(ctx, held, context.Cause) }, conflict},
+		"All": {func(ctx context.Context) error {
+			return guard.All(ctx, []guard.Name{busy.Name("a"), held}, context.Cause)
+		}, conflict},
 		"Acquire":      {func(ctx context.Context) error { return errorOf(guard.Acquire(ctx, held)) }, conflict},
 		"Remember":     {func(ctx context.Context) error { return errorOf(guard.Remember(ctx, held, time.Hour, value)) }, conflict},
 		"Try":          {func(ctx context.Context) error { return errorOf(guard.Try(ctx, away, context.Cause)) }, unavailable},

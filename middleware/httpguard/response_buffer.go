@@ -63,10 +63,11 @@ type buffer struct {
 	original http.ResponseWriter
 	listener omissionListener
 
-	mode     bufferMode
-	delivery delivery
-	openedBy opener
-	isHead   bool // The client gets no body.
+	mode       bufferMode
+	delivery   delivery
+	openedBy   opener
+	isHead     bool // The client gets no body.
+	isOverlong bool // A write has exceeded the Content-Length.
 
 	status int         // It is 0 until the handler has chosen one.
 	header http.Header // It is a copy from that moment, unless the response was passed on.
@@ -98,9 +99,11 @@ func (b *buffer) setStatus(status int, by opener) {
 	}
 }
 
-// writeHeader passes an informational status on in any mode, since the final one is still to come.
+// writeHeader passes an informational status on in any mode, since the final one is still to come. It also passes on
+// a failure that follows a sent status, since a middleware outside may still be holding the response.
 func (b *buffer) writeHeader(status int) {
-	if !b.isHolding() || isInformational(status) {
+	isLateFailure := b.delivery == sent && status >= http.StatusBadRequest
+	if !b.isHolding() || isInformational(status) || isLateFailure {
 		b.original.WriteHeader(status)
 	}
 }
@@ -116,6 +119,9 @@ func (b *buffer) write(p []byte) (int, error) {
 		return 0, http.ErrBodyNotAllowed
 	}
 	if b.length >= 0 && b.size+int64(len(p)) > b.length {
+		b.isOverlong = true
+	}
+	if b.isOverlong { // A later write that fits could complete a body that lacks its middle.
 		return 0, http.ErrContentLength
 	}
 

@@ -48,6 +48,9 @@ type responseFacts struct {
 	size     int64 // It counts the bytes of the body.
 	extent   extent
 	delivery delivery
+	holding  bool // At least its end is still held back.
+	isStream bool // The handler has flushed it or taken the connection, or a write to the client has failed.
+	revoked  bool // A failure was reported after its status, as by a transaction that cannot commit.
 
 	// These describe the handler's context.
 	context contextState
@@ -63,7 +66,10 @@ type responseFacts struct {
 	onlyPlanned bool // The handler has chosen a success while its context was alive, and has sent nothing since.
 }
 
-var errShortBody = errors.New("its body is shorter than its Content-Length")
+var (
+	errShortBody = errors.New("its body is shorter than its Content-Length")
+	errRevoked   = errors.New("a failure has followed its successful status")
+)
 
 // judge returns why the handler may not have finished, or nil if its response stands. The first case that applies decides.
 func judge(f responseFacts, under middleware) (cause error) {
@@ -74,10 +80,24 @@ func judge(f responseFacts, under middleware) (cause error) {
 		return f.cause
 	case f.cause != nil && !f.showsFinished():
 		return f.cause
+	case f.revoked && f.status < http.StatusBadRequest && f.canBeRevoked(under):
+		return errRevoked
 	case under == underIdempotent && f.extent == bodyShort: // A response that is replayed must be whole.
 		return errShortBody
 	}
 	return nil
+}
+
+// canBeRevoked reports whether a failure after the status takes the response back. A stream is left alone, since its
+// client has acted on what it got, and handlers and timeouts report its ordinary end as a failure too.
+func (f responseFacts) canBeRevoked(under middleware) bool {
+	switch {
+	case f.bypassed:
+		return false
+	case f.delivery == unsent, under == underIdempotent:
+		return true
+	}
+	return f.holding && !f.isStream
 }
 
 // mayBeFromRouter reports whether something between Track and the handler may have answered in the handler's place.

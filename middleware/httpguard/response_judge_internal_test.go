@@ -24,6 +24,7 @@ func TestTheFirstCaseOfTheJudgeThatAppliesDecides(t *testing.T) {
 		unfinished        = verdicts{cause, cause, cause}
 		unfinishedOnRoute = verdicts{lock: cause, idempotent: cause}
 		unfinishedInTrack = verdicts{track: cause}
+		revoked           = verdicts{errRevoked, errRevoked, errRevoked}
 	)
 
 	// These complete the facts of a response with what has happened to its handler.
@@ -87,6 +88,22 @@ func TestTheFirstCaseOfTheJudgeThatAppliesDecides(t *testing.T) {
 
 		{"an inner lock leaves a provisional 200", innerLockFailed(responseFacts{status: success, evidence: statusProvisional}), stands},
 		{"an inner lock leaves a planned status", innerLockFailed(responseFacts{status: http.StatusCreated, onlyPlanned: true}), stands},
+
+		{"a failure revokes a success", responseFacts{status: http.StatusCreated, revoked: true}, revoked},
+		{"a failure revokes a redirect", responseFacts{status: http.StatusSeeOther, revoked: true}, revoked},
+		{"a failure revokes a flush that has sent nothing", responseFacts{status: success, revoked: true, isStream: true}, revoked},
+		{"a failure revokes a large success", responseFacts{status: success, revoked: true, delivery: sent, holding: true}, revoked},
+		{"a failure leaves another", responseFacts{status: http.StatusBadRequest, revoked: true}, stands},
+		{"a failure leaves a bypassed response", responseFacts{status: success, revoked: true, bypassed: true}, stands},
+		{
+			"a failure leaves what was passed on whole", responseFacts{status: success, revoked: true, delivery: sent},
+			verdicts{idempotent: errRevoked},
+		},
+		{
+			"a failure leaves a stream, unless it would be recorded as done",
+			responseFacts{status: success, revoked: true, delivery: sent, holding: true, isStream: true},
+			verdicts{idempotent: errRevoked},
+		},
 
 		{"a short body alone is not stored", responseFacts{status: success, extent: bodyShort}, verdicts{idempotent: errShortBody}},
 		{"an open body alone is stored", responseFacts{status: success, extent: bodyOpen}, stands},

@@ -19,6 +19,7 @@ type progress struct {
 	ctx      context.Context    // It is the handler's.
 	notes    *httpadapter.Notes // They are nil unless the original writer is that of an adapter, such as ginguard.
 	evidence evidence
+	revoked  bool // A status of 400 or above has followed the first one.
 
 	isStream  bool          // The handler streams to its client; see noteStream.
 	streaming chan struct{} // It is closed when isStream is set, and nil unless a lock watches for that.
@@ -30,6 +31,7 @@ type progress struct {
 
 func (p *progress) follow(ctx context.Context)        { p.ctx = ctx }
 func (p *progress) useNotes(notes *httpadapter.Notes) { p.notes = notes }
+func (p *progress) noteRevoked()                      { p.revoked = true }
 func (p *progress) noteFinishedInside()               { p.finishedInside.Store(true) }
 func (p *progress) noteStatusOmitted()                { p.statusOmitted.Store(true) }
 
@@ -114,6 +116,9 @@ func (p *progress) facts(b *buffer) responseFacts {
 		size:           b.size,
 		extent:         extent,
 		delivery:       b.delivery,
+		holding:        b.isHolding(),
+		isStream:       p.isStream,
+		revoked:        p.revoked || notes.Revoked,
 		context:        state,
 		cause:          cause,
 		finishedInside: p.finishedInside.Load(),

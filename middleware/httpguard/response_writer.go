@@ -59,9 +59,12 @@ func (w *writer) unfinished() (cause error) { return judge(w.progress.facts(&w.b
 func (w *writer) Header() http.Header { return w.buffer.original.Header() }
 
 func (w *writer) WriteHeader(status int) {
-	if w.buffer.status == 0 && !isInformational(status) {
+	switch isFirst := w.buffer.status == 0; {
+	case isFirst && !isInformational(status):
 		w.setStatus(status, byWriteHeader)
 		w.progress.noteExplicitStatus()
+	case !isFirst && status >= http.StatusBadRequest:
+		w.progress.noteRevoked()
 	}
 	w.buffer.writeHeader(status)
 }

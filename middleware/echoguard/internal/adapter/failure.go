@@ -16,6 +16,10 @@ func (x *exchange) noteOutcome() {
 	if x.err != nil {
 		x.noteError()
 	}
+	// A Response ignores a second status, but c.JSON of echo 4 leaves it in the field.
+	if x.begun() && *x.inner.Status >= http.StatusBadRequest {
+		x.notes.Revoked = true
+	}
 	// In echo 4, and in echo 5 before 5.4.7, a Response takes a 1xx for the final status, and the real one becomes 200.
 	if *x.inner.Committed && informational(*x.inner.Status) {
 		x.notes.Failed = true
@@ -33,6 +37,7 @@ func (x *exchange) noteError() {
 	// c.JSON(204, nil) returns this error, and its response is whole.
 	onlyBodyRefused := x.err == http.ErrBodyNotAllowed //nolint:errorlint // An error that wraps it may report a failure too.
 	x.notes.Failed = !x.answered && !onlyBodyRefused && x.handler.status < http.StatusBadRequest
+	x.notes.Revoked = x.notes.Failed && x.begun()
 }
 
 // begun reports whether the handlers have begun a response.
