@@ -38,7 +38,7 @@ type plan struct {
 	expendable     bool             // An overloaded lock may pass the call over, see engine_queue_overload.go.
 }
 
-// mayOutlastCaller reports whether [acquire] applies RunToCompletion. A leader would only resign late, and the work
+// mayOutlastCaller reports whether [acquire] begins an overtime. A leader would only resign late, and the work
 // of a group begins once it has all its locks.
 func (p *plan) mayOutlastCaller() bool { return !p.endless && p.group == nil }
 

@@ -35,8 +35,8 @@ func (c *call) lostError() error {
 	return fmt.Errorf("%w: %q was released", ErrLost, c.name)
 }
 
-// cancelledByCaller reports whether the end of the caller's context has reached c's work, which it does only after the
-// time of RunToCompletion.
+// cancelledByCaller reports whether the end of the caller's context has reached c's work, which it does only after its
+// overtime.
 func (c *call) cancelledByCaller() bool {
 	if !c.outlastedCaller() {
 		return c.ctx.Err() != nil

@@ -10,7 +10,7 @@ import (
 
 // This file is the life of a call whose lock is free, from top to bottom: the call enters the name, asks the store,
 // runs the work and releases. All of that happens on the caller's goroutine, and without a queue. It starts no timer
-// either, unless the caller has set a wait limit, MaxHold or RunToCompletion.
+// either, unless the call has a wait limit, MaxHold or an overtime.
 //
 // Every call for a lock starts here. A second caller, a refusal, an error or silence gives the name a queue (see
 // [call.ensureQueue]), and the call goes on in engine_call_wait.go and engine_call_release.go.

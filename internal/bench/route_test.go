@@ -11,7 +11,7 @@ import (
 
 func TestARequestAcrossALinkTakesTheRoundTripsThatAreCounted(t *testing.T) {
 	const trip = 2 * time.Millisecond
-	locked := work.Shape{Route: work.LockedRoute, Goroutines: 1, RTT: trip, Only: []string{"bare", "redislock", "holdfast", "holdfast-complete"}}
+	locked := work.Shape{Route: work.LockedRoute, Goroutines: 1, RTT: trip, Only: []string{"bare", "redislock", "holdfast", "holdfast-cancel"}}
 	idempotent := work.Shape{Route: work.IdempotentRoute, Goroutines: 1, RTT: trip, Only: []string{"setnx", "holdfast"}}
 	load := work.Load{Reps: 2, Dur: time.Nanosecond, Shapes: []work.Shape{locked, idempotent}}
 	run, err := (&config{ttl: time.Minute}).measure(redistest.Binary(t), []work.Workload{{Name: "w15", Do: work.W15, Load: load}}, nil)
@@ -30,7 +30,7 @@ func TestARequestAcrossALinkTakesTheRoundTripsThatAreCounted(t *testing.T) {
 	}
 	want := map[row]float64{
 		{locked.String(), "bare"}: 0, {locked.String(), "redislock"}: 2,
-		{locked.String(), "holdfast"}: 2, {locked.String(), "holdfast-complete"}: 2,
+		{locked.String(), "holdfast"}: 2, {locked.String(), "holdfast-cancel"}: 2,
 		{idempotent.String(), "setnx"}: 2, {idempotent.String(), "holdfast"}: 6,
 	}
 	if !maps.Equal(got, want) {

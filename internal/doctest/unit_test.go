@@ -60,7 +60,7 @@ func TestPayIsNotConfirmedWithoutItsLock(t *testing.T) {
 		store := memstore.New()
 		locks, _ := guard.New(store)
 		defer locks.Close(t.Context())
-		orders := locks.Class("order", guard.RunToCompletion(time.Minute))
+		orders := locks.Class("order")
 
 		pay := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			assert.NoError(t, store.Lose(orders.Name("42")))

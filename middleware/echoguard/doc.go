@@ -4,7 +4,7 @@
 //
 //	router := echo.New()
 //	router.Use(middleware.RequestLogger(), middleware.Gzip(), echoguard.Track(locks), middleware.Recover())
-//	orders := locks.Class("order", guard.RunToCompletion(time.Minute))
+//	orders := locks.Class("order")
 //	router.POST("/orders/:id/pay", pay, echoguard.New(orders, httpguard.Int("id")))
 //
 // [New], [Idempotent] and [Track] take the keys and options of package [httpguard], whose comment has the status
@@ -28,9 +28,12 @@
 // [Idempotent] answers an error itself, because it has to store the answer.
 //
 // If the lock was lost or a shutdown has cancelled the handler, the client gets httpguard's 500 with the code "lost"
-// instead. The error is still returned, for the logger. The middlewares' own answers, such as 409, are not errors and
-// do not pass through the HTTPErrorHandler. That includes the 413 for a body that exceeds a BodyLimit while they read
-// it. Use [httpguard.Respond] to change them.
+// instead. New and Idempotent give the same answer if the error follows a successful response, unless the client has
+// begun to receive a stream. The error is still returned, for the logger. Report such a late failure as an error,
+// because echo hides a second status, except for that of c.JSON in echo 4.
+//
+// The middlewares' own answers, such as 409, are not errors and do not pass through the HTTPErrorHandler. That includes
+// the 413 for a body that exceeds a BodyLimit while they read it. Use [httpguard.Respond] to change them.
 //
 // If an error is returned after one of these middlewares has answered, whatever the HTTPErrorHandler writes is dropped.
 // Let it return early for a committed response all the same, as echo's default does. Otherwise it logs twice, and it

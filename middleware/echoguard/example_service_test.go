@@ -29,7 +29,7 @@ func newRouter(locks *guard.Guard, authenticate echo.MiddlewareFunc) *echo.Echo 
 		return []string{name}, err
 	})
 	once := echoguard.Idempotent(locks.Class("payment"), caller, 24*time.Hour)
-	lock := echoguard.New(locks.Class("order", guard.RunToCompletion(time.Minute)), httpguard.Int("id"))
+	lock := echoguard.New(locks.Class("order"), httpguard.Int("id"))
 	router.POST("/orders/:id/pay", pay, once, lock)
 	return router
 }

@@ -3,7 +3,7 @@
 //
 //	router := gin.New()
 //	router.Use(gin.Logger(), ginguard.Track(locks), gzip.Gzip(gzip.DefaultCompression), gin.Recovery(), answerErrors)
-//	orders := locks.Class("order", guard.RunToCompletion(time.Minute))
+//	orders := locks.Class("order")
 //	router.POST("/orders/:id/pay", ginguard.New(orders, httpguard.Int("id")), pay)
 //
 // [New], [Idempotent] and [Track] take the keys and options of package [httpguard], whose comment has the status
@@ -38,8 +38,11 @@
 //   - Behind gzip, the logger shows the status that was sent where it would show a later one, or -1 for an event.
 //     The compressed size of a stream can differ too, and such a late status does not spoil the compressed body.
 //
-// A deadline that passes and a client that leaves count as faults. A handler under New or Idempotent may then return
-// without writing, with or without c.Error or an earlier successful c.Status. The answer is httpguard's 500 or 499.
+// A status of 400 or above that follows a successful response counts as a fault. New and Idempotent then answer 500 with
+// the code "lost", unless the client has begun to receive a stream.
+//
+// The end of the handler's context is a fault too. A handler under New or Idempotent may then return without
+// writing, with or without c.Error or an earlier successful c.Status. The answer is httpguard's 500 or 499.
 // If you have a middleware that answers 504 for such a handler, put it after New. Whenever httpguard has answered in
 // a handler's place, whatever the middlewares outside write is dropped.
 //

@@ -18,7 +18,7 @@ import (
 // Requests for one order run one after the other. The request's context has the fencing token.
 func ExampleNew() {
 	locks, _ := guard.New(memstore.New())
-	orders := locks.Class("order", guard.RunToCompletion(time.Minute)) // A client that hangs up does not cut a payment short.
+	orders := locks.Class("order")
 	router := gin.New()
 	router.POST("/orders/:id/pay", ginguard.New(orders, httpguard.Int("id")), func(c *gin.Context) {
 		grant, _ := fence.Require(c.Request.Context())

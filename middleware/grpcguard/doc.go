@@ -1,6 +1,6 @@
 // Package grpcguard runs gRPC methods under a distributed lock, on the server.
 //
-//	orders := locks.Class("order", guard.RunToCompletion(time.Minute))
+//	orders := locks.Class("order")
 //	locked, err := grpcguard.New(
 //		grpcguard.Field("/shop.v1.Orders/Pay", orders, "order.id"),
 //		grpcguard.Metadata("/shop.v1.Orders/Import", orders, "tenant"),
@@ -15,8 +15,9 @@
 // handler's context ends, with a cause matching guard.ErrLost, when the lease is
 // lost, and carries the fencing token (package fence).
 //
-// A client that cancels its call or reaches its deadline also ends that context, and its next call can then run beside
-// a charge that is still on its way. guard.RunToCompletion lets the handler finish first.
+// If the call is cancelled or reaches its deadline, a handler that has begun gets a minute more to finish, so that the
+// client's next call does not run beside it. That includes a deadline which an interceptor outside has set, and
+// grpc.Server.Stop. A method with a stream of responses gets no such time. guard.RunToCompletion replaces both rules.
 //
 // # Statuses
 //
@@ -50,8 +51,10 @@
 //
 // # Errors of the handler
 //
-// A status that the handler chose reaches the client unchanged. If its lease or that of a lock inside it was lost, the
-// pushback -1 is added. These errors of a handler are replaced:
+// A status that the handler chose reaches the client unchanged. The pushback -1 is added if its lease or that of a
+// lock inside it was lost, and to an ABORTED or UNAVAILABLE that has no RetryInfo.
+//
+// These errors of a handler are replaced:
 //
 //   - After a lost lease, an error without a status becomes INTERNAL with pushback -1. So does the status CANCELLED,
 //     which would say that the client had cancelled the call.
@@ -88,8 +91,8 @@
 // the handler starts; the handler then receives it as usual. So such a handler
 // cannot speak first. [Metadata] needs no message.
 //
-// Under guard.RunToCompletion(d), SendMsg and RecvMsg fail as soon as the client has left, but the context ends d later,
-// also after [EndOnShutdown]. So give guard.RunToCompletion(0) to a stream that waits for its context to end.
+// SendMsg and RecvMsg fail as soon as the client has left, even if the context ends later. Under
+// guard.RunToCompletion(d) that is d later for any stream, also after [EndOnShutdown].
 //
 // When the lease is lost SendMsg and RecvMsg return, even if they wait for a client that neither
 // reads nor writes. Their error matches guard.ErrLost and is the INTERNAL above. Its text names no lock, so the

@@ -62,7 +62,7 @@ func order(id string) *testpb.SimpleRequest {
 // and who comes second is told to come back.
 func Example() {
 	locks, _ := guard.New(memstore.New())
-	orders := locks.Class("order", guard.NoWait(), guard.RunToCompletion(time.Minute))
+	orders := locks.Class("order", guard.NoWait())
 	locked, err := grpcguard.New(
 		grpcguard.Field("/grpc.testing.TestService/UnaryCall", orders, "payload.body"),
 	)
@@ -129,7 +129,7 @@ func ExampleMetadata() {
 // client's answer.
 func ExampleMethod() {
 	locks, _ := guard.New(memstore.New())
-	orders := locks.Class("order", guard.RunToCompletion(time.Minute))
+	orders := locks.Class("order")
 	locked, _ := grpcguard.New(
 		grpcguard.Method("/grpc.testing.TestService/UnaryCall", func(ctx context.Context, in *testpb.SimpleRequest) (guard.Name, error) {
 			tenant := metadata.ValueFromIncomingContext(ctx, "tenant")
@@ -168,7 +168,7 @@ func ExampleRule_MaxWait() {
 // does.
 func ExampleRules_Check() {
 	locks, _ := guard.New(memstore.New())
-	orders := locks.Class("order", guard.RunToCompletion(time.Minute))
+	orders := locks.Class("order")
 	locked, _ := grpcguard.New(grpcguard.Metadata("/shop.v2.Orders/Pay", orders, "order"))
 	server := grpc.NewServer(locked.ServerOptions()...)
 	testpb.RegisterTestServiceServer(server, shop{})
@@ -179,7 +179,7 @@ func ExampleRules_Check() {
 // Another answer than ABORTED is an interceptor around the lock's.
 func ExampleRules_UnaryServer() {
 	locks, _ := guard.New(memstore.New())
-	orders := locks.Class("order", guard.NoWait(), guard.RunToCompletion(time.Minute))
+	orders := locks.Class("order", guard.NoWait())
 	locked, _ := grpcguard.New(grpcguard.Field("/grpc.testing.TestService/UnaryCall", orders, "payload.body"))
 	busy := func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
 		resp, err := next(ctx, req)

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
-	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
@@ -20,7 +19,7 @@ import (
 // Programs use redisstore; memstore needs no server.
 func ordersClass() *guard.Guard {
 	locks, _ := guard.New(memstore.New())
-	return locks.Class("order", guard.RunToCompletion(time.Minute)) // A client that hangs up does not cut a payment short.
+	return locks.Class("order")
 }
 
 // Whoever pays or cancels an order has it alone meanwhile.
@@ -122,8 +121,7 @@ func authenticated(next http.Handler) http.Handler {
 // A route that streams keeps its lock, and renews it, for as long as the stream
 // lasts. It ends when the client leaves or the lease is lost: r.Context() tells.
 func Example_stream() {
-	streams := ordersClass().With(guard.RunToCompletion(0)) // Otherwise the stream would outlast its client.
-	lock := httpguard.New(streams, httpguard.PathValue("tenant"))
+	lock := httpguard.New(ordersClass(), httpguard.PathValue("tenant"))
 	mux := http.NewServeMux()
 	mux.Handle("GET /tenants/{tenant}/events", lock(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")

@@ -19,8 +19,10 @@ import (
 // ended, and the handler has not run yet. Otherwise ServeUnlocked calls [Error], as it does in the Respond function
 // of [Idempotent] or [Track].
 //
-// Unlike a direct call of the handler, it keeps the other rules of New. A shutdown waits for the handler, Error
-// does not claim that the request was not processed, and an unfinished response is replaced. For that the
+// The handler ends with its client, since there is no lock to keep a repeat waiting.
+//
+// Unlike a direct call of the handler, ServeUnlocked keeps the other rules of New. A shutdown waits for the handler,
+// Error does not claim that the request was not processed, and an unfinished response is replaced. For that the
 // Respond function is called a second time, with an error that matches guard.ErrLost.
 //
 // Like any middleware, a Respond function that reads the body first has to put a copy into r.Body.

@@ -300,11 +300,11 @@ func w14Bars() []bar {
 	return []bar{overloaded(name, 2, 0.95), overloaded(name, 5, 0.95), overloaded(name, 10, 0.95)}
 }
 
-// w15Bars limit what RunToCompletion adds to a locked route.
+// w15Bars limit what it costs a locked route that its handler may outlast the client.
 func w15Bars() []bar {
 	goal := func(callers, metric string, most float64) bar {
-		s := series{"w15", work.LockedRoute + ", " + callers, "holdfast-complete", metric}
-		return atMost("W15 RunToCompletion: "+callers+", "+metric+", × holdfast without it", s, most).than(by(s, "holdfast"))
+		s := series{"w15", work.LockedRoute + ", " + callers, "holdfast", metric}
+		return atMost("W15: "+callers+", "+metric+", × holdfast with RunToCompletion(0)", s, most).than(by(s, "holdfast-cancel"))
 	}
 	return []bar{
 		goal("1 caller"+far, "round trips", 1),

@@ -78,7 +78,7 @@ func TestALoadHasOneGoalThatEndsAtItsBound(t *testing.T) {
 	}
 }
 
-func TestRunToCompletionIsJudgedAgainstTheSameRouteWithoutIt(t *testing.T) {
+func TestARouteIsJudgedAgainstOneThatEndsWithItsClient(t *testing.T) {
 	for _, tc := range []struct {
 		shape, metric        string
 		without, met, missed float64
@@ -91,7 +91,7 @@ func TestRunToCompletionIsJudgedAgainstTheSameRouteWithoutIt(t *testing.T) {
 			return work.Result{Workload: "w15", Shape: tc.shape, Contestant: contestant, Metrics: work.Metrics{tc.metric: v}}
 		}
 		for want, v := range map[string]float64{"met": tc.met, "missed": tc.missed} {
-			results := []work.Result{result("holdfast", tc.without), result("holdfast-complete", v)}
+			results := []work.Result{result("holdfast-cancel", tc.without), result("holdfast", v)}
 			got := verdicts(&report.Page{Current: true, Results: results})
 			if len(got) != 1 || !strings.HasPrefix(got[0], want) {
 				t.Errorf("%s, %s at %v: got %q, want one %s", tc.shape, tc.metric, v, got, want)

@@ -109,7 +109,7 @@ func overloadedLock() Workload {
 // The two shapes that the main README quotes include every library in its table.
 func wholeRequests() Workload {
 	var (
-		locks     = []string{"bare", "redislock", "holdfast", "holdfast-complete"}
+		locks     = []string{"bare", "redislock", "holdfast", "holdfast-cancel"}
 		libraries = append([]string{"redsync", "redsync-rueidis", "rueidislock", "rueidislock-1key"}, locks...)
 		keys      = []string{"bare", "setnx", "holdfast"}
 	)

@@ -81,8 +81,8 @@ func TestEachRequestHasANewNameAndASampledSpanOfItsMiddleware(t *testing.T) {
 }
 
 // If the option did not reach the route, its cost would be measured as nothing.
-func TestOnlyTheRouteWithRunToCompletionOutlastsItsClient(t *testing.T) {
-	for name, want := range map[string]error{"holdfast": context.Canceled, "holdfast-complete": nil} {
+func TestOnlyTheRouteThatOptsOutEndsWithItsClient(t *testing.T) {
+	for name, want := range map[string]error{"holdfast": nil, "holdfast-cancel": context.Canceled} {
 		ctx, hangUp := context.WithCancel(t.Context())
 		got := errors.New("the handler did not run")
 		handler := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -23,7 +23,7 @@ import (
 // path is known. Recoverer and Logger stay outside of it.
 func Example() {
 	locks, _ := guard.New(memstore.New())
-	orders := locks.Class("order", guard.RunToCompletion(time.Minute))
+	orders := locks.Class("order")
 	lock := httpguard.New(orders, httpguard.Int("id"))
 
 	r := chi.NewRouter()

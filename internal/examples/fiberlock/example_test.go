@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"time"
 
 	"github.com/gofiber/fiber/v2"
 
@@ -28,7 +27,7 @@ func ExampleNew() {
 		fmt.Println(err)
 		return
 	}
-	orders := locks.Class("order", guard.RunToCompletion(time.Minute)) // A deadline does not cut a payment short.
+	orders := locks.Class("order")
 	app := fiber.New()
 	app.Post("/orders/:id/pay", fiberlock.New(orders, httpguard.Int("id")), func(c *fiber.Ctx) error {
 		if err := charge(c.UserContext()); err != nil {

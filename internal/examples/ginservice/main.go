@@ -63,7 +63,7 @@ func newRouter(locks *guard.Guard, accounts gin.Accounts) *gin.Engine {
 
 	caller := ginguard.Key(func(c *gin.Context) ([]string, error) { return []string{c.GetString(gin.AuthUserKey)}, nil })
 	once := ginguard.Idempotent(locks.Class("payment"), caller, 24*time.Hour)
-	lock := ginguard.New(locks.Class("order", guard.RunToCompletion(time.Minute)), httpguard.Int("id"))
+	lock := ginguard.New(locks.Class("order"), httpguard.Int("id"))
 	// With answerErrors after Idempotent too, the answer to a declined card is stored and replayed.
 	router.POST("/orders/:id/pay", once, answerErrors, lock, pay)
 	return router

@@ -49,7 +49,7 @@ func ExampleSameRequest() {
 		w.WriteHeader(http.StatusCreated)
 	})
 
-	duplicates := locks.Class("duplicate", guard.RunToCompletion(time.Minute))
+	duplicates := locks.Class("duplicate")
 	wait := httpguard.New(duplicates, idempotency.SameRequest(caller), httpguard.MaxWait(10*time.Second))
 	once := httpguard.Idempotent(locks.Class("payment"), caller, 24*time.Hour)
 	mux.Handle("POST /payments", wait(once(payHandler)))

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"time"
 
 	"github.com/gorilla/mux"
 
@@ -18,7 +17,7 @@ import (
 
 func Example() {
 	locks, _ := guard.New(memstore.New())
-	lock := httpguard.New(locks.Class("order", guard.RunToCompletion(time.Minute)), httpguard.Int("id"))
+	lock := httpguard.New(locks.Class("order"), httpguard.Int("id"))
 
 	router := mux.NewRouter()
 	router.Use(muxlock.PathValues)

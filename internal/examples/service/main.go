@@ -49,7 +49,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	orders := locks.Class("order", guard.RunToCompletion(time.Minute)) // A client that hangs up does not cut a payment short.
+	orders := locks.Class("order")
 	mux.Handle("POST /orders/{id}/pay", httpguard.New(orders, httpguard.Int("id"))(http.HandlerFunc(pay)))
 	return serve(locks, &http.Server{Addr: os.Getenv("HTTP_ADDR"), Handler: mux, ReadHeaderTimeout: 5 * time.Second})
 }

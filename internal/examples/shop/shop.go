@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"go.opentelemetry.io/otel/trace"
 
@@ -25,8 +24,7 @@ type Shop struct {
 // newShop returns a replica that works on db under locks.
 func newShop(locks *guard.Guard, db *Database, tracers trace.TracerProvider) *Shop {
 	free := func(context.Context, Order) error { return nil }
-	orders := locks.Class("order", guard.RunToCompletion(time.Minute)) // A client that hangs up does not cut a payment short.
-	return &Shop{Charge: free, db: db, tracers: tracers, orders: orders, tenants: locks.Class("tenant")}
+	return &Shop{Charge: free, db: db, tracers: tracers, orders: locks.Class("order"), tenants: locks.Class("tenant")}
 }
 
 // stateError is a request that does not fit the state of its order.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"time"
 
 	"github.com/labstack/echo/v4"
 
@@ -18,7 +17,7 @@ import (
 // Requests for one order run one after the other. The request's context has the fencing token.
 func ExampleNew() {
 	locks, _ := guard.New(memstore.New())
-	orders := locks.Class("order", guard.RunToCompletion(time.Minute)) // A client that hangs up does not cut a payment short.
+	orders := locks.Class("order")
 	router := echo.New()
 	router.POST("/orders/:id/pay", func(c echo.Context) error {
 		grant, err := fence.Require(c.Request().Context())
