@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -37,7 +38,7 @@ func (c call) run(ctx context.Context, req any, streams bool, work func(context.
 	}
 	caller := scope.WithRequest(ctx, methodName(c.method))
 	if !streams {
-		caller = &scope.Handler{Context: caller}
+		caller = &scope.Handler{Context: caller, KeepsDeadline: hasServersDeadline(ctx)}
 	}
 	var ran, mine bool
 	var own, inside error
@@ -91,9 +92,25 @@ func (c call) patience(ctx context.Context) time.Duration {
 	wait := c.maxWait
 	if deadline, ok := ctx.Deadline(); ok {
 		left := time.Until(deadline)
-		wait = min(wait, left-left/10)
+		forHandler := left / 10
+		if !c.hasMaxWait && hasServersDeadline(ctx) { // That deadline would cut the handler short.
+			forHandler = left / 2
+		}
+		wait = min(wait, left-forHandler)
 	}
 	return wait
+}
+
+// hasServersDeadline reports whether an interceptor has given ctx an earlier deadline than its client did. The context
+// of gRPC's own stream still has the client's.
+func hasServersDeadline(ctx context.Context) bool {
+	deadline, limited := ctx.Deadline()
+	stream, known := grpc.ServerTransportStreamFromContext(ctx).(interface{ Context() context.Context })
+	if !limited || !known {
+		return false
+	}
+	ofClient, hasOne := stream.Context().Deadline()
+	return !hasOne || deadline.Before(ofClient)
 }
 
 // refuse is the answer to a call that did not run and will not.

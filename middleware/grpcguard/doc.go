@@ -15,9 +15,11 @@
 // handler's context ends, with a cause matching guard.ErrLost, when the lease is
 // lost, and carries the fencing token (package fence).
 //
-// If the call is cancelled or reaches its deadline, a handler that has begun gets a minute more to finish, so that the
-// client's next call does not run beside it. That includes a deadline which an interceptor outside has set, and
-// grpc.Server.Stop. A method with a stream of responses gets no such time. guard.RunToCompletion replaces both rules.
+// If the call is cancelled or reaches its client's deadline, a handler that has begun gets a minute more to finish, so
+// that the client's next call does not run beside it. The deadline of its context is that much later too. A method with
+// a stream of responses gets no such time, and an earlier deadline that an interceptor has set stays in force.
+// guard.RunToCompletion replaces these rules. grpc.Server.Stop counts as a cancellation, so stop the server with
+// guard.Guard.ShutdownWith.
 //
 // # Statuses
 //
@@ -70,6 +72,9 @@
 // gRPC sends the whole text of an error that wraps a status. If such an error also holds the error of a lock, the
 // client gets only the message of that status.
 //
+// A RetryInfo counts as the handler's request for a retry, even if it comes with the status of another service. And an
+// interceptor outside that turns an error into ABORTED or UNAVAILABLE invites a retry, unless it is inside [TrackUnary].
+//
 // To answer otherwise put an interceptor around this one. Its error matches, by
 // errors.Is and errors.As, what the lock said. Its text names the lock, so log it and do not wrap it.
 //
@@ -83,7 +88,8 @@
 //
 // A call waits for at most 5 s, see [Rule.MaxWait], at most as long as the class
 // says, and at most nine tenths of the time to its deadline, so that some is left
-// for the handler. A waiting call is one of its connection's concurrent streams.
+// for the handler. Without MaxWait it waits only half of the time to a deadline that an interceptor has set.
+// A waiting call is one of its connection's concurrent streams.
 //
 // # Streams
 //

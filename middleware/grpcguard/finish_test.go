@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	testpb "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
@@ -26,6 +27,7 @@ import (
 type waitingServer struct {
 	store  *memstore.Store
 	locks  *guard.Guard
+	rules  []grpcguard.Rule
 	client world
 	causes chan error
 }
@@ -35,12 +37,13 @@ func newWaitingServer(t *testing.T, options ...guard.Option) *waitingServer {
 	var err error
 	s.locks, err = guard.New(s.store, options...)
 	require.NoError(t, err)
+	s.rules = everything(s.locks.Class("order"))
 	return s
 }
 
 // serve puts the rules inside the given interceptors.
 func (s *waitingServer) serve(t *testing.T, outside ...grpc.ServerOption) {
-	rules, err := grpcguard.New(everything(s.locks.Class("order"))...)
+	rules, err := grpcguard.New(s.rules...)
 	require.NoError(t, err)
 	server, listener := grpc.NewServer(append(outside, rules.ServerOptions()...)...), bufconn.Listen(1<<20)
 	wait := func(ctx context.Context) error {
@@ -108,6 +111,59 @@ func TestAHandlerEndsAMinuteAfterItsClientUnlessItStreamsResponsesOrHasAnOption(
 				})
 			}
 		}
+	}
+}
+
+func serversTimeout(d time.Duration) grpc.ServerOption {
+	return grpc.ChainUnaryInterceptor(func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+		ctx, cancel := context.WithTimeout(ctx, d)
+		defer cancel()
+		return next(ctx, req)
+	})
+}
+
+func TestADeadlineThatTheServerHasSetEndsItsHandlerOnTime(t *testing.T) {
+	const ofServer = 2 * time.Second
+	for name, tc := range map[string]struct {
+		client func(*testing.T) context.Context
+		want   time.Duration
+	}{
+		"a client without a deadline": {func(t *testing.T) context.Context { return t.Context() }, ofServer},
+		"a client with a later deadline": {func(t *testing.T) context.Context {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+			t.Cleanup(cancel)
+			return ctx
+		}, ofServer},
+		"a client that cancels":             {leavings["a cancellation"], ofServer},
+		"a client with an earlier deadline": {leavings["a deadline"], time.Second + time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newWaitingServer(t)
+				s.serve(t, serversTimeout(ofServer))
+				after, _ := s.endOf(tc.client(t), t, unary)
+				assert.Equal(t, tc.want, after)
+			})
+		})
+	}
+}
+
+func TestTheWaitLeavesTheHandlerHalfOfTheServersDeadlineOrATenthWithMaxWait(t *testing.T) {
+	for maxWait, want := range map[time.Duration]time.Duration{0: time.Second, 5 * time.Second: 1800 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newWaitingServer(t)
+			if maxWait > 0 {
+				s.rules = []grpcguard.Rule{grpcguard.Field(unary, s.locks.Class("order"), "payload.body").MaxWait(maxWait)}
+			}
+			s.serve(t, serversTimeout(2*time.Second))
+			holder, err := guard.Acquire(t.Context(), s.locks.Name("order", "7"))
+			require.NoError(t, err)
+			defer holder.Release()
+			began := time.Now()
+			_, err = s.client.call(t.Context(), t, unary)
+			assert.Equal(t, codes.Aborted, codeOf(err))
+			assert.Equal(t, want, time.Since(began))
+		})
 	}
 }
 

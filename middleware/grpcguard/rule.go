@@ -26,7 +26,7 @@ type Rule struct{ r rule }
 // more, 5 s without it. 0 means not to wait. It never makes a call wait longer
 // than the guard's options say.
 func (r Rule) MaxWait(d time.Duration) Rule {
-	r.r.maxWait = d
+	r.r.maxWait, r.r.hasMaxWait = d, true
 	return r
 }
 
@@ -88,10 +88,11 @@ func Metadata(fullMethod string, c *guard.Guard, keys ...string) Rule {
 
 // rule is a Rule that New has looked at.
 type rule struct {
-	method  string
-	name    func(ctx context.Context, req any) (guard.Name, error)
-	maxWait time.Duration
-	err     error
+	method     string
+	name       func(ctx context.Context, req any) (guard.Name, error)
+	maxWait    time.Duration
+	hasMaxWait bool // The program has chosen maxWait.
+	err        error
 
 	req   reflect.Type // what name wants; nil for any message
 	blind bool         // name needs no message
