@@ -8,7 +8,7 @@ replace github.com/holdfast-go/holdfast => ../..
 // The indirect ones are those that the main module or the etcd client requires.
 require (
 	// Users get this version, since replace applies only in this repository. "make pin" moves it.
-	github.com/holdfast-go/holdfast v0.0.0-20270105093219-d6a4df1ffab1
+	github.com/holdfast-go/holdfast v0.0.0-20270105183119-15e0146983be
 	github.com/stretchr/testify v1.11.1
 	// 3.5.33 is the first release without CVE-2026-73500.
 	go.etcd.io/etcd/api/v3 v3.5.33

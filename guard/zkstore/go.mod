@@ -12,7 +12,7 @@ require (
 	// release is from 2024. The fork Shopify/zk has later commits, but a connection type of its own.
 	github.com/go-zookeeper/zk v1.0.4
 	// Users get this version, since replace applies only in this repository. "make pin" moves it.
-	github.com/holdfast-go/holdfast v0.0.0-20270105093219-d6a4df1ffab1
+	github.com/holdfast-go/holdfast v0.0.0-20270105183119-15e0146983be
 	github.com/stretchr/testify v1.11.1
 )
 

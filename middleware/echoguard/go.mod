@@ -8,7 +8,7 @@ replace github.com/holdfast-go/holdfast => ../..
 // The indirect ones are those that echo and the main module require.
 require (
 	// Users get this version, since replace applies only in this repository. "make pin" moves it.
-	github.com/holdfast-go/holdfast v0.0.0-20270105093219-d6a4df1ffab1
+	github.com/holdfast-go/holdfast v0.0.0-20270105183119-15e0146983be
 	github.com/labstack/echo/v4 v4.15.1
 	github.com/labstack/echo/v5 v5.3.1
 	github.com/stretchr/testify v1.11.1

@@ -12,7 +12,7 @@ require (
 	// gzip requires this release, whose writer and recovery the tests compare with.
 	github.com/gin-gonic/gin v1.12.0
 	// Users get this version, since replace applies only in this repository. "make pin" moves it.
-	github.com/holdfast-go/holdfast v0.0.0-20270105093219-d6a4df1ffab1
+	github.com/holdfast-go/holdfast v0.0.0-20270105183119-15e0146983be
 	github.com/stretchr/testify v1.11.1
 )
 
