@@ -3,6 +3,8 @@ package guard
 import (
 	"context"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // Do runs fn while it holds the lock n, and returns what fn returns.
@@ -48,6 +50,11 @@ import (
 func Do(ctx context.Context, n Name, fn func(context.Context) error) error {
 	if fn == nil {
 		return invalid("Do: the function is nil")
+	}
+	if _, isHandler := ctx.(*scope.Handler); isHandler {
+		if usual := n.usualSpellings(); usual != nil {
+			return doInAllSpellings(ctx, n, usual, fn)
+		}
 	}
 	return do(ctx, n, n.waits(), plainWork, fn)
 }

@@ -42,6 +42,9 @@ type plan struct {
 // of a group begins once it has all its locks.
 func (p *plan) mayOutlastCaller() bool { return !p.endless && p.group == nil }
 
+// holdBeginsAtGrant reports whether [acquire] starts the time of MaxHold.
+func (p *plan) holdBeginsAtGrant() bool { return p.group == nil || !p.group.isOneLock() }
+
 // Calls share these plans, which saves each an allocation.
 var (
 	plainLock = &plan{}

@@ -42,8 +42,8 @@ func acquire(ctx context.Context, n Name, wait time.Duration, p *plan) (holder *
 	if err := c.take(now); err != nil {
 		return nil, c.endRefused(err)
 	}
-	if d := c.guard.policy.maxHold; d > 0 {
-		c.limitHold(d)
+	if p.holdBeginsAtGrant() {
+		c.limitHold()
 	}
 	c.noteGrant()
 	c.reportGranted()

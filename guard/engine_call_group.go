@@ -12,6 +12,8 @@ import (
 
 // group is several calls that guard one piece of work.
 type group struct {
+	groupTerms
+
 	calls  map[string]*call // It has the calls by name, and is complete before the work begins.
 	last   *call            // The work runs with this call's context. It is nil until the work begins.
 	cancel func(error)      // It ends the work when one of the leases is lost.
@@ -20,16 +22,28 @@ type group struct {
 	lose context.CancelCauseFunc
 }
 
+// groupTerms says how a group holds its names.
+type groupTerms struct {
+	allowance allowance // The work may outlast its caller by this much.
+
+	// own is empty, unless the names are spellings of this one. They then act as its single lock under [Do]: they share
+	// its wait, an overload may pass them over, MaxHold begins with the work, they are lost together, and the work
+	// sees the token of own.
+	own string
+}
+
+func (t groupTerms) isOneLock() bool { return t.own != "" }
+
 // maxNested is how many calls of a group the observers see nested in each other. Further ones are siblings, since each
 // lookup in a context walks through all its parents.
 const maxNested = 64
 
-// runUnder acquires the names in their order, runs fn under all of them, and releases them. fn may go on for
-// overtime after ctx has ended.
-func runUnder(ctx context.Context, names []Name, overtime time.Duration, fn func(context.Context) error) (ran bool, err error) {
+// runUnder acquires the names in their order, runs fn under all of them, and releases them.
+func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(context.Context) error) (ran bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	together := &plan{group: &group{calls: make(map[string]*call, len(names)), cancel: cancel}}
+	together := &plan{expendable: terms.isOneLock()}
+	together.group = &group{groupTerms: terms, calls: make(map[string]*call, len(names)), cancel: cancel}
 	together.group.lost, together.group.lose = context.WithCancelCause(context.Background())
 	var calls []*call
 	returned := false
@@ -42,6 +56,9 @@ func runUnder(ctx context.Context, names []Name, overtime time.Duration, fn func
 		}
 	}()
 	for _, n := range names {
+		if terms.isOneLock() {
+			n = n.shortenedBy(timeQueued(calls))
+		}
 		c, err := acquire(ctx, n, n.waits(), together)
 		if err != nil {
 			returned = true
@@ -53,20 +70,66 @@ func runUnder(ctx context.Context, names []Name, overtime time.Duration, fn func
 		}
 	}
 	last := calls[len(calls)-1]
-	fenced, stop := context.WithCancel(fencedBy(last.work, calls)) // Done and Err need not pass each grant.
+	fenced, stop := context.WithCancel(fencedBy(last.work, calls, terms.own)) // Done and Err need not pass each grant.
 	defer stop()
 	last.work, together.group.last = fenced, last
 	last.noteProgress()
-	if overtime > 0 {
-		beginOvertime(allowance{length: overtime}, calls...)
+	if terms.allowance.length > 0 {
+		beginOvertime(terms.allowance, calls...)
+	}
+	if terms.isOneLock() {
+		for _, c := range calls {
+			c.limitHold()
+		}
+		defer together.group.loseTogether()()
 	}
 	err = fn(last.workContext())
 	returned = true
 	return true, err
 }
 
-// fencedBy adds the tokens of calls to ctx, so that a fence checks all of them.
-func fencedBy(ctx context.Context, calls []*call) context.Context {
+// timeQueued returns how long calls have waited for their leases. A free lock's round trip does not count, or a short
+// limit that suffices for one name would always fail for two. It takes Guard.mu itself.
+func timeQueued(calls []*call) (total time.Duration) {
+	for _, c := range calls {
+		c.guard.mu.Lock()
+		if c.waiter != nil {
+			total += c.waited
+		}
+		c.guard.mu.Unlock()
+	}
+	return total
+}
+
+// loseTogether releases the other leases of g once one is lost, even if the work hangs. So breaking one name frees all.
+// MaxHold is left out, since it lets each lease expire. The function that it returns ends that, and must be called
+// before the calls finish.
+func (g *group) loseTogether() (stop func()) {
+	released := make(chan struct{})
+	stopWatching := context.AfterFunc(g.lost, func() {
+		defer close(released)
+		first, _ := errors.AsType[*LostError](context.Cause(g.lost))
+		if first.Reason == LostMaxHold {
+			return
+		}
+		for name, c := range g.calls {
+			if name != first.Name {
+				c.lose(c.term, first.Reason, first.Err)
+				c.term.Drop()
+				c.undo(c.currentLease())
+			}
+		}
+	})
+	return func() {
+		if !stopWatching() {
+			<-released
+		}
+	}
+}
+
+// fencedBy adds the tokens of calls to ctx, so that a fence checks all of them. That of innermost comes last, if there
+// is such a name.
+func fencedBy(ctx context.Context, calls []*call, innermost string) context.Context {
 	var names []string
 	for _, c := range calls {
 		if c.token() != 0 {
@@ -75,6 +138,9 @@ func fencedBy(ctx context.Context, calls []*call) context.Context {
 	}
 	if names == nil {
 		return ctx
+	}
+	if i := slices.Index(names, innermost); i >= 0 {
+		names = append(slices.Delete(names, i, i+1), innermost)
 	}
 	return fence.By(ctx, names...)
 }
@@ -87,6 +153,9 @@ func finishAll(calls []*call, returned bool, workErr error) error {
 	for i, c := range slices.Backward(calls) {
 		if returned {
 			c.exit = exitOf(workErr)
+		}
+		if last := c.plan.group.last; last != nil && c != last { // The work has seen only that call.
+			c.gaveUp = last.gaveUp
 		}
 		finished := make(chan struct{})
 		if c.observed != nil {

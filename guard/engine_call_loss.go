@@ -28,8 +28,12 @@ func (c *call) Lose(term *renew.Lease, err error) {
 	}
 }
 
-// limitHold ends c's lease after d, unless its work ends first.
-func (c *call) limitHold(d time.Duration) {
+// limitHold ends c's lease after its MaxHold, if it has one, unless its work ends first.
+func (c *call) limitHold() {
+	d := c.guard.policy.maxHold
+	if d <= 0 {
+		return
+	}
 	c.limit = time.AfterFunc(d, func() {
 		c.lose(c.term, LostMaxHold, nil)
 		c.term.Drop()

@@ -28,7 +28,7 @@ type allowance struct {
 // allowanceFor returns the allowance of a call that was made with ctx.
 func (p *policy) allowanceFor(ctx context.Context) allowance {
 	handler, isHandler := ctx.(*scope.Handler)
-	if p.hasOvertime || !isHandler {
+	if p.hasOvertime || !isHandler || handler.IsStream {
 		return allowance{length: p.overtime}
 	}
 	return allowance{length: handlerOvertime, keepsDeadline: handler.KeepsDeadline, withdrawn: handler.Streaming}

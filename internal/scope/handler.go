@@ -3,7 +3,8 @@ package scope
 import "context"
 
 // Handler is the context with which a middleware calls guard.Do for the handler of a route or gRPC method. Unless its
-// Guard has guard.RunToCompletion, such work is cancelled only a minute after this context has ended.
+// Guard has guard.RunToCompletion, such work is cancelled only a minute after this context has ended. If its name has an
+// id in an unusual spelling, it also holds the name with the usual one.
 //
 // Do recognizes the context itself, and none that is derived from it. So the handler's own calls of Do are ordinary ones.
 type Handler struct {
@@ -11,6 +12,9 @@ type Handler struct {
 
 	// KeepsDeadline says that the deadline is the server's and not the client's, so it ends the handler on time.
 	KeepsDeadline bool
+
+	// IsStream says that the handler streams from the start, and so gets no such minute.
+	IsStream bool
 
 	// Streaming is closed once the handler streams to its client, and so has to notice at once when that leaves.
 	// It may be nil.

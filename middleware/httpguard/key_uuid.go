@@ -1,9 +1,6 @@
 package httpguard
 
-import (
-	"regexp"
-	"strings"
-)
+import "github.com/holdfast-go/holdfast/internal/spelling"
 
 // UUID takes the wildcards called names from the path as UUIDs, and gives all spellings of one the same lock. It
 // accepts those of PostgreSQL and of Validate in github.com/google/uuid, in upper or lower case:
@@ -20,28 +17,10 @@ import (
 func UUID(names ...string) Key {
 	need("UUID", names...)
 	return pathKey(names, func(name, value string) (string, error) {
-		digits, ok := uuidDigits(value)
+		usual, ok := spelling.UUID(value)
 		if !ok {
 			return "", lacks("the path value %q is not a UUID", name)
 		}
-		return strings.Join([]string{digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]}, "-"), nil
+		return usual, nil
 	})
-}
-
-const (
-	standardUUID = `[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`
-	groupedUUID  = `[[:xdigit:]]{4}(?:-?[[:xdigit:]]{4}){7}`
-)
-
-// uuidSpellings has a subexpression for each spelling, which captures its digits and hyphens.
-var uuidSpellings = regexp.MustCompile(`^(?:(` + groupedUUID + `)|\{(` + groupedUUID + `)\}|(?i:urn:uuid:)(` + standardUUID + `))$`)
-
-// uuidDigits returns the 32 digits of a UUID in lower case.
-func uuidDigits(text string) (digits string, ok bool) {
-	match := uuidSpellings.FindStringSubmatch(text)
-	if match == nil {
-		return "", false
-	}
-	captured := strings.Join(match[1:], "") // All but one are empty.
-	return strings.ToLower(strings.ReplaceAll(captured, "-", "")), true
 }

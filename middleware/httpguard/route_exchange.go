@@ -31,10 +31,7 @@ func (m *route) newExchange(w http.ResponseWriter, r *http.Request, body io.Read
 // asHandler returns the context with which the lock is requested. It lets the handler outlast its client, unless the
 // handler streams.
 func (x *exchange) asHandler(ctx context.Context) context.Context {
-	if asksForEvents(x.request) {
-		return ctx
-	}
-	return &scope.Handler{Context: ctx, KeepsDeadline: true, Streaming: x.out.progress.watchForStream()}
+	return &scope.Handler{Context: ctx, KeepsDeadline: true, IsStream: asksForEvents(x.request), Streaming: x.out.progress.watchForStream()}
 }
 
 // asksForEvents reports whether r is that of an EventSource, whose handler may not flush before its first event.
