@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -51,9 +49,10 @@ var (
 // see it as a failed call, which begins and ends when the store is given up. They see no call for a replay.
 //
 // Whatever consumes the body must come after Idempotent, unless it restores the body or parses it as the request's
-// form. Otherwise a key that is reused with another body gets the first response instead of 422. Idempotent logs that
-// mistake as an error, once for each Request.Pattern. It misses a body of unknown length, one that was read in part,
-// a compressed one of up to 32 bytes, and a form that was parsed after its body was gone.
+// form. Otherwise the request gets 500 (guard.ErrInvalid), its handler does not run, and the mistake is logged once for
+// each Request.Pattern. Idempotent cannot notice that for a body of unknown length, one that was read in part, a
+// compressed one of up to 32 bytes, and a form that was parsed after its body was gone. A key that is reused with
+// another body may then get the first response instead of 422.
 //
 // Every status that the handler chose is replayed, including 5xx, because a failed handler may have
 // done part of its work. The exceptions declare that it did nothing, and free the key: a 409, 429 or
@@ -92,16 +91,14 @@ func Idempotent(locks *guard.Guard, caller Key, keep time.Duration, opts ...Opti
 	}
 	locks = locks.With(guard.RunToCompletion(0)) // The lock of a key guards only its record.
 	newRoute := routes(locks, idempotencyKey(caller), append([]Option{ReadAhead(1 << 20)}, opts...))
-	consumedOn := new(sync.Map) // Some routers, such as gorilla/mux, apply a middleware again for each request.
 	return func(next http.Handler) http.Handler {
-		return &idempotent{newRoute(next), keep, consumedOn}
+		return &idempotent{newRoute(next), keep}
 	}
 }
 
 type idempotent struct {
 	*route
-	keep       time.Duration
-	consumedOn *sync.Map // Its keys are the patterns for which logConsumed has logged.
+	keep time.Duration
 }
 
 // claimedKey marks the context of a handler with the name that was claimed for it. Without it a
@@ -111,8 +108,15 @@ type claimedKey struct {
 	name string
 }
 
-func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (m *idempotent) ServeHTTP(w http.ResponseWriter, original *http.Request) {
+	if isSafe(original.Method) {
+		m.next.ServeHTTP(w, original)
+		return
+	}
+	r, named := askingForCaller(original)
+	defer handBack(original, r)
 	name, err := m.name(r)
+	named()
 	if errors.Is(err, ErrSkip) || err == nil && r.Context().Value(claimedKey{name: name.String()}) != nil {
 		m.next.ServeHTTP(w, r)
 		return
@@ -130,7 +134,7 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch earlier, err := c.begin(m.locks); {
 	case err != nil:
 		if errors.Is(err, guard.ErrUnsupported) { // The Guard may have no observer, and the error names the remedy.
-			m.mistake.Do(func() { slog.Error("httpguard: responses cannot be stored", "class", m.locks.Label(), "error", err) })
+			m.logMistake(r.Pattern, "httpguard: responses cannot be stored", err)
 		}
 		m.refuse(w, r, body, err)
 	case earlier != nil:

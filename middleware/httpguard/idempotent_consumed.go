@@ -4,13 +4,19 @@ import (
 	"bytes"
 	"compress/gzip"
 	"errors"
-	"log/slog"
+	"fmt"
 	"mime"
 	"net/http"
+
+	"github.com/holdfast-go/holdfast/guard"
 )
 
-// This file notices a middleware that has read the request's body before Idempotent. All bodies then have the same
-// fingerprint, so a key that is reused with another amount gets the first response.
+// This file notices a middleware that has read the request's body before Idempotent. All bodies would then have the
+// same fingerprint, so a key that is reused with another amount would get the first response.
+
+// errConsumed is the program's mistake. A 422 would blame the client, and invite a new key and a second charge.
+var errConsumed = fmt.Errorf("%w: the request's body was read before Idempotent; put whatever reads it after Idempotent, "+
+	"or restore Request.Body", guard.ErrInvalid)
 
 // emptyCompressed is the most that an empty body takes when it is compressed. gzip needs 20 to 28 bytes for one,
 // unless it stores a file name, and the other codings need less.
@@ -21,12 +27,14 @@ const emptyCompressed = 32
 // A rest that is only shorter than the Content-Length proves nothing, because a middleware may have decoded or
 // rewritten the body.
 func wasConsumed(r *http.Request, rest []byte, err error) bool {
+	if r.Context().Err() != nil { // The server may have closed the body, or a middleware has restored what little arrived.
+		return false
+	}
 	if err != nil {
 		return errors.Is(err, http.ErrBodyReadAfterClose)
 	}
-	hasContent := len(bytes.TrimSpace(rest)) > 0  // A JSON decoder can leave the final newline.
-	mayNotHaveArrived := r.Context().Err() != nil // A middleware that restores the body may have ignored the error.
-	if hasContent || mayNotHaveArrived || isParsedForm(r) {
+	hasContent := len(bytes.TrimSpace(rest)) > 0 // A JSON decoder can leave the final newline.
+	if hasContent || isParsedForm(r) {
 		return false
 	}
 	sent := max(r.ContentLength, contentLength(r.Header)) // echo's Decompress leaves only the header.
@@ -50,14 +58,4 @@ func isParsedForm(r *http.Request) bool {
 func isCompressed(r *http.Request) bool {
 	_, decompressed := r.Body.(*gzip.Reader)
 	return decompressed || r.Header.Get("Content-Encoding") != ""
-}
-
-// logConsumed logs the mistake once for each pattern of the router.
-func (m *idempotent) logConsumed(r *http.Request) {
-	if _, logged := m.consumedOn.LoadOrStore(r.Pattern, true); logged {
-		return
-	}
-	slog.ErrorContext(r.Context(), "httpguard: the request's body was read before Idempotent, which therefore cannot "+
-		"refuse a key that is reused with another body; put whatever reads the body after Idempotent",
-		"class", m.locks.Label(), "route", r.Pattern)
 }

@@ -89,7 +89,7 @@ type closedBody struct{}
 
 func (closedBody) Read([]byte) (int, error) { return 0, http.ErrBodyReadAfterClose }
 
-func TestOnlyABodyThatWasConsumedBeforeIdempotentIsLogged(t *testing.T) {
+func TestOnlyABodyThatWasConsumedBeforeIdempotentIsRefused(t *testing.T) {
 	const (
 		amount    = `{"amount": 10}`
 		emptyForm = "--b--\r\n"
@@ -104,36 +104,48 @@ func TestOnlyABodyThatWasConsumedBeforeIdempotentIsLogged(t *testing.T) {
 	for name, tc := range map[string]struct {
 		header      http.Header
 		body, steps string
-		wantLines   int
+		refused     bool
 	}{
-		"bound":                           {asJSON, amount, "bind", 1},
-		"bound but for its newline":       {asJSON, amount + "\n", "bind-exactly", 1},
-		"bound after a look at a form":    {asJSON, amount, "form bind", 1},
-		"bound in spite of its type":      {asForm, amount, "bind", 1},
-		"bound and closed":                {asJSON, amount, "bind close unknown-length", 1},
-		"decompressed and bound":          {compressed, gzipped(t, amount), "gunzip bind", 1},
-		"decompressed by echo, and bound": {compressed, gzipped(t, amount), "gunzip wrap length-in-header bind", 1},
-		"a streamed upload":               {asUpload, upload, "stream", 1},
+		"bound":                           {asJSON, amount, "bind", true},
+		"bound but for its newline":       {asJSON, amount + "\n", "bind-exactly", true},
+		"bound after a look at a form":    {asJSON, amount, "form bind", true},
+		"bound in spite of its type":      {asForm, amount, "bind", true},
+		"bound and closed":                {asJSON, amount, "bind close unknown-length", true},
+		"decompressed and bound":          {compressed, gzipped(t, amount), "gunzip bind", true},
+		"decompressed by echo, and bound": {compressed, gzipped(t, amount), "gunzip wrap length-in-header bind", true},
+		"a streamed upload":               {asUpload, upload, "stream", true},
 
-		"untouched":                        {asJSON, amount, "", 0},
-		"restored without its spaces":      {asJSON, amount, "restore", 0},
-		"empty":                            {asJSON, "", "", 0},
-		"empty and of unknown length":      {asJSON, "", "unknown-length", 0},
-		"restored after its client left":   {asJSON, amount, "leave", 0},
-		"decompressed to nothing, by echo": {compressed, gzipped(t, ""), "gunzip wrap length-in-header", 0},
-		"only white space":                 {asJSON, " \n", "", 0},
-		"a form":                           {asForm, "amount=10", "form", 0},
-		"a form without fields":            {asForm, "&", "form", 0},
-		"an upload":                        {asUpload, upload, "multipart", 0},
-		"an upload without parts":          {asUpload, emptyForm, "multipart", 0},
-		"compressed":                       {compressed, gzipped(t, amount), "", 0},
-		"decompressed":                     {compressed, gzipped(t, amount), "gunzip delete-encoding", 0},
-		"a decompressed form":              {asForm, gzipped(t, "amount=10"), "gunzip form", 0},
-		"decompressed to nothing":          {compressed, gzipped(t, ""), "gunzip wrap", 0},
-		"decompressed to nothing, by gin":  {compressed, gzipped(t, ""), "gunzip delete-encoding", 0},
+		"untouched":                        {asJSON, amount, "", false},
+		"restored without its spaces":      {asJSON, amount, "restore", false},
+		"empty":                            {asJSON, "", "", false},
+		"empty and of unknown length":      {asJSON, "", "unknown-length", false},
+		"restored after its client left":   {asJSON, amount, "leave", false},
+		"closed after its client left":     {asJSON, amount, "leave close", false},
+		"decompressed to nothing, by echo": {compressed, gzipped(t, ""), "gunzip wrap length-in-header", false},
+		"only white space":                 {asJSON, " \n", "", false},
+		"a form":                           {asForm, "amount=10", "form", false},
+		"a form without fields":            {asForm, "&", "form", false},
+		"an upload":                        {asUpload, upload, "multipart", false},
+		"an upload without parts":          {asUpload, emptyForm, "multipart", false},
+		"compressed":                       {compressed, gzipped(t, amount), "", false},
+		"decompressed":                     {compressed, gzipped(t, amount), "gunzip delete-encoding", false},
+		"a decompressed form":              {asForm, gzipped(t, "amount=10"), "gunzip form", false},
+		"decompressed to nothing":          {compressed, gzipped(t, ""), "gunzip wrap", false},
+		"decompressed to nothing, by gin":  {compressed, gzipped(t, ""), "gunzip delete-encoding", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			logged, h := captureLog(t), stacked(inMemory(t), "idempotent", ok)
+			var ran int
+			logged, h := captureLog(t), stacked(inMemory(t), "idempotent", func(w http.ResponseWriter, r *http.Request) {
+				ran++
+				ok(w, r)
+			})
+			want, wantRuns, wantLines := http.StatusOK, 3, 0
+			switch {
+			case tc.refused:
+				want, wantRuns, wantLines = http.StatusInternalServerError, 0, 1
+			case strings.Contains(tc.steps, "close"):
+				want, wantRuns = 499, 0
+			}
 			for range 3 {
 				r := keyed(http.MethodPost, "/pay", tc.body)
 				r.Header.Set("Idempotency-Key", rand.Text())
@@ -141,14 +153,11 @@ func TestOnlyABodyThatWasConsumedBeforeIdempotentIsLogged(t *testing.T) {
 				for step := range strings.FieldsSeq(tc.steps) {
 					require.NoError(t, earlierSteps[step](r))
 				}
-				want := http.StatusOK
-				if strings.Contains(tc.steps, "close") {
-					want = http.StatusBadRequest
-				}
 				answers(t, h, r, want)
 			}
-			assert.Equal(t, tc.wantLines, strings.Count(logged.String(), "\n"), logged)
-			assert.Equal(t, tc.wantLines, strings.Count(logged.String(), consumedMessage), logged)
+			assert.Equal(t, wantRuns, ran)
+			assert.Equal(t, wantLines, strings.Count(logged.String(), "\n"), logged)
+			assert.Equal(t, wantLines, strings.Count(logged.String(), consumedMessage), logged)
 		})
 	}
 }
@@ -165,9 +174,11 @@ func TestAConsumedBodyIsLoggedOnceForEachRouteEvenIfTheRouterWrapsItEachTime(t *
 	for _, path := range []string{"/pay/1", "/pay/2", "/refund/1", "/refund/2"} {
 		r := keyed(http.MethodPost, path, "{}")
 		r.Header.Set("Idempotency-Key", path)
-		answers(t, mux, r, http.StatusOK)
+		w, _ := serve(mux, r)
+		assert.Equal(t, http.StatusInternalServerError, w.Code)
+		assert.Equal(t, "invalid", problemIn(t, w).Code)
 	}
 	assert.Equal(t, 2, strings.Count(logged.String(), consumedMessage))
-	assert.Contains(t, logged.String(), "class=payment route=/pay/{id}\n")
-	assert.Contains(t, logged.String(), "class=payment route=/refund/{id}\n")
+	assert.Contains(t, logged.String(), "class=payment route=/pay/{id} ")
+	assert.Contains(t, logged.String(), "class=payment route=/refund/{id} ")
 }

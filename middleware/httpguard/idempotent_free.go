@@ -51,7 +51,8 @@ func (m *idempotent) freesKey(c *capture, lost bool) bool {
 // FreeKey deletes what [Idempotent] has stored for one Idempotency-Key, so that the next request with
 // it runs the handler. Call it once you have found out that the first request took no effect. locks is
 // the Guard or class of the middleware, key is the header's value as the client sent it, and caller is
-// what the caller function returned for that client.
+// what the caller function returned to the middleware for that client. For [Header] and [Cookie] that is always the
+// value as it was sent, and not its hash.
 //
 // found is false if nothing was stored, which may mean that an argument is wrong. While the first
 // request holds its lock, FreeKey returns guard.ErrHeld and changes nothing. A handler that has lost

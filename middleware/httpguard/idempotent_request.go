@@ -30,13 +30,14 @@ var (
 	unescape  = strings.NewReplacer(`\"`, `"`, `\\`, `\`)
 )
 
+// isSafe reports whether requests with method change nothing, and so need no key.
+func isSafe(method string) bool {
+	return method == http.MethodGet || method == http.MethodHead || method == http.MethodOptions || method == http.MethodTrace
+}
+
 // idempotencyKey names the lock by a hash, since the caller may be long or a credential.
 func idempotencyKey(caller Key) Key {
 	return func(r *http.Request) ([]string, error) {
-		switch r.Method {
-		case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
-			return nil, ErrSkip
-		}
 		who, err := caller(r)
 		if err != nil {
 			return nil, err
@@ -129,7 +130,7 @@ func (m *idempotent) readRequest(w http.ResponseWriter, r *http.Request) (reques
 		data, err = io.ReadAll(http.MaxBytesReader(w, r.Body, m.ahead))
 	}
 	if wasConsumed(r, data, err) {
-		m.logConsumed(r)
+		return "", brokenBody(data, errConsumed), errConsumed
 	}
 	if err != nil {
 		return "", brokenBody(data, err), unreadable(r, err)

@@ -24,8 +24,8 @@ func Int(names ...string) Key {
 	})
 }
 
-// PathValue takes the wildcards called names from the path, as text. Use it where the handler
-// uses the text as it is, and [Int], [UUID] or a [Key] of your own where it parses it.
+// PathValue takes the wildcards called names from the path, as text. [Int] and [UUID] also refuse a malformed id,
+// and need only one lock for an unusual spelling.
 //
 // Some routers, such as chi, leave the percent-encoding in [http.Request.PathValue] if the client
 // encoded more than it had to. So that "report" and "%72eport" are one lock, the value is decoded

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"sync"
 	"time"
@@ -57,7 +56,8 @@ func Respond(f func(w http.ResponseWriter, r *http.Request, err error)) Option {
 // other.
 //
 // Like [http.ServeMux.Handle], New panics if it is used wrongly: if locks, key or the
-// handler is nil, or if locks has an option that is out of range.
+// handler is nil, or if locks has an option that is out of range. It also panics if the handler is an
+// [http.TimeoutHandler], which returns while its own handler goes on, and so belongs outside the lock.
 //
 // The handler's ResponseWriter is a wrapper that keeps the end of the response back until the
 // lock is released. It has Unwrap and, if the original has them, [http.Flusher], [http.Hijacker],
@@ -72,7 +72,13 @@ func New(locks *guard.Guard, key Key, opts ...Option) func(http.Handler) http.Ha
 		panic("httpguard: New: the key is nil")
 	}
 	newRoute := routes(locks, key, opts)
-	return func(next http.Handler) http.Handler { return newRoute(next) }
+	return func(next http.Handler) http.Handler {
+		if isTimeoutHandler(next) {
+			panic("httpguard: New: an http.TimeoutHandler would release the lock while its handler goes on; " +
+				"swap the two, as in http.TimeoutHandler(lock(handler), limit, message)")
+		}
+		return newRoute(next)
+	}
 }
 
 // routes checks what all middlewares are given, and returns a function that makes the route of a handler.
@@ -80,20 +86,19 @@ func routes(locks *guard.Guard, key Key, opts []Option) func(http.Handler) *rout
 	if err := locks.Err(); err != nil {
 		panic(err)
 	}
-	base := route{locks: locks, key: key, maxWait: 5 * time.Second, ahead: 64 << 10, respond: Error}
+	base := route{locks: locks, key: key, maxWait: 5 * time.Second, ahead: 64 << 10, respond: Error, logged: new(sync.Map)}
 	for _, o := range opts {
 		o(&base)
 	}
-	var misplaced sync.Once // Fiber's adaptor makes a route for each request.
 	return func(next http.Handler) *route {
 		if next == nil {
 			panic("httpguard: the handler is nil")
 		}
 		m := base
-		m.next, m.mistake = next, new(sync.Once)
+		m.next = next
 		if isPlaceholderOfFiber(next) || isMountedByFiber() {
-			misplaced.Do(m.logFibersAdaptor)
-			m.key, m.mistake = refusingFibersAdaptor(key), &misplaced
+			m.logMistake("", "httpguard: a route cannot be protected", errFibersAdaptor)
+			m.key = refusingFibersAdaptor(key)
 		}
 		return &m
 	}
@@ -109,7 +114,7 @@ type route struct {
 	respond    func(http.ResponseWriter, *http.Request, error)
 	frees      []func(status int, header http.Header) bool
 	next       http.Handler
-	mistake    *sync.Once // logged
+	logged     *sync.Map // It has the patterns whose mistake was logged. The routes of one middleware share it.
 }
 
 func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -204,7 +209,7 @@ func (m *route) refuse(w http.ResponseWriter, r *http.Request, body io.ReadClose
 		err = fmt.Errorf("%w: %w", errStopped, notProcessed(err))
 	}
 	if errors.Is(err, guard.ErrInvalid) {
-		m.mistake.Do(func() { slog.Error("httpguard: a route cannot be locked", "class", m.locks.Label(), "error", err) })
+		m.logMistake(r.Pattern, "httpguard: a route cannot be locked", err)
 	}
 	ctx := r.Context()
 	if mayHaveRun(r, err) { // Only the work around this middleware has run, and not its handler.

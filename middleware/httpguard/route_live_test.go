@@ -11,7 +11,6 @@ import (
 	"net/http/httptrace"
 	"net/textproto"
 	"os"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -238,21 +237,13 @@ func TestInsideATimeoutHandlerTheLockLastsAsLongAsTheHandler(t *testing.T) {
 	})
 }
 
-func TestAroundATimeoutHandlerTheLockIsReleasedTooEarly(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := newLocks(t)
-		var running atomic.Bool
-		h := routed(byID(l), http.TimeoutHandler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-			running.Store(true)
-			time.Sleep(3 * time.Second)
-			running.Store(false)
-		}), time.Second, "too late").ServeHTTP)
-		w, _ := serve(h, get(t.Context(), "/orders/42"))
-		assert.Equal(t, 503, w.Code)
-		assert.True(t, running.Load())
-		assert.True(t, l.free(t), "this is why the order of middlewares matters")
-		time.Sleep(3 * time.Second)
-	})
+func TestOnlyTheLockRefusesATimeoutHandlerInsideIt(t *testing.T) {
+	locks, limited := inMemory(t), http.TimeoutHandler(http.HandlerFunc(ok), time.Second, "too late")
+	const advice = "httpguard: New: an http.TimeoutHandler would release the lock while its handler goes on; " +
+		"swap the two, as in http.TimeoutHandler(lock(handler), limit, message)"
+	assert.PanicsWithValue(t, advice, func() { httpguard.New(locks, byUser)(limited) })
+	answers(t, httpguard.Idempotent(locks, byUser, time.Hour)(limited), payment(), http.StatusOK)
+	answers(t, httpguard.Track(locks)(limited), payment(), http.StatusOK)
 }
 
 func TestInsideATimeoutHandlerARefusalComesBeforeItsLimit(t *testing.T) {

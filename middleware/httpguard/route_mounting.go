@@ -12,17 +12,29 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 )
 
-// This file recognizes Fiber's adaptor.HTTPMiddleware. It gives a middleware a placeholder that only sets a flag, and
-// runs the real handler after the middleware has returned.
-//
-// Source: https://github.com/gofiber/fiber/blob/v2/middleware/adaptor/adaptor.go
+// This file recognizes ways of mounting a middleware in which its handler would run unprotected.
+
+// logMistake logs a mistake in the program, once for each pattern of the router. Some routers, such as gorilla/mux, and
+// Fiber's adaptor make a new route for each request.
+func (m *route) logMistake(pattern, message string, err error) {
+	if _, logged := m.logged.LoadOrStore(pattern, true); !logged {
+		slog.Error(message, "class", m.locks.Label(), "route", pattern, "error", err)
+	}
+}
+
+var timeoutHandler = reflect.TypeOf(http.TimeoutHandler(nil, 0, ""))
+
+func isTimeoutHandler(h http.Handler) bool { return reflect.TypeOf(h) == timeoutHandler }
 
 const fiberPackages = "github.com/gofiber/"
 
 var errFibersAdaptor = fmt.Errorf("%w: Fiber's adaptor.HTTPMiddleware runs its handler after this middleware has returned; "+
 	"use the manual's recipe for Fiber", guard.ErrInvalid)
 
-// isPlaceholderOfFiber reports whether next is the adaptor's placeholder.
+// isPlaceholderOfFiber reports whether next is the placeholder of Fiber's adaptor.HTTPMiddleware. That only sets a flag,
+// and the adaptor runs the real handler after the middleware has returned.
+//
+// Source: https://github.com/gofiber/fiber/blob/v2/middleware/adaptor/adaptor.go
 func isPlaceholderOfFiber(next http.Handler) bool {
 	handler, isFunc := next.(http.HandlerFunc)
 	return isFunc && isOfFibersAdaptor(runtime.FuncForPC(reflect.ValueOf(handler).Pointer()))
@@ -62,8 +74,4 @@ func refusingFibersAdaptor(key Key) Key {
 		}
 		return nil, errFibersAdaptor
 	}
-}
-
-func (m *route) logFibersAdaptor() {
-	slog.Error("httpguard: a route cannot be protected", "class", m.locks.Label(), "error", errFibersAdaptor)
 }

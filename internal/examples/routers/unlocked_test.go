@@ -43,8 +43,8 @@ func TestTheLockLastsUntilTheWrappedHandlerReturns(t *testing.T) {
 		"gin.WrapH around the handler": {func(locks *guard.Guard, h http.Handler) http.Handler {
 			return onGin(gin.WrapH(lock(locks, h)))
 		}, true},
-		"TimeoutHandler inside": {func(locks *guard.Guard, h http.Handler) http.Handler {
-			return lock(locks, http.TimeoutHandler(h, timeout, ""))
+		"TimeoutHandler behind another middleware inside": {func(locks *guard.Guard, h http.Handler) http.Handler {
+			return lock(locks, http.MaxBytesHandler(http.TimeoutHandler(h, timeout, ""), 1<<20))
 		}, false},
 		"TimeoutHandler outside": {func(locks *guard.Guard, h http.Handler) http.Handler {
 			return http.TimeoutHandler(lock(locks, h), timeout, "")

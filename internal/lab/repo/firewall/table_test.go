@@ -30,7 +30,7 @@ var table = []row{
 	{"fence/redisfence", "guard fence internal/luatext" + goRedis, ""},
 	{"retry", "internal/jitter internal/backoffmark" + backoff, "one set of schedules, from outside"},
 
-	{"guard", "guard/internal/... internal/advice internal/backoffmark internal/runs internal/scope fence retry internal/untraced" + system, "closures know stores through Store alone; no client, no telemetry, no transport"},
+	{"guard", "guard/internal/... internal/advice internal/backoffmark internal/runs internal/scope internal/spelling fence retry internal/untraced" + system, "closures know stores through Store alone; no client, no telemetry, no transport"},
 	{"guard/internal/renew", "internal/jitter internal/untraced" + system, "it knows no store and no line"},
 	{"guard/internal/health", "", "it judges times and knows no store"},
 	{"guard/internal/collapse", "", "it judges times and knows no queue"},
@@ -41,6 +41,8 @@ var table = []row{
 	{"internal/jitter", "", "it only draws random durations"},
 	{"internal/luatext", "", "it only removes the comments of scripts"},
 	{"internal/scope", "", "it only defines contexts, their keys, and errors to match"},
+	{"internal/spelling", "", "it only converts text"},
+	{"internal/credential", "", "it only hashes text"},
 	{"internal/httpadapter", "internal/scope", "it knows no framework and no lock"},
 	{"internal/untraced", "", "it only marks contexts, so that no store builds OpenTelemetry"},
 	{"internal/advice", "", "it words errors for Go programs and for the command"},
@@ -72,13 +74,13 @@ var table = []row{
 	{"guard/guardtest", "guard guard/casstore guard/internal/cas guard/internal/record guard/internal/storekit guard/job fence retry" + testify, "the one public package for test code"},
 
 	{"otelx", "guard fence internal/untraced" + telemetry, "the API only: choosing an SDK is the application's part"},
-	{"middleware/httpguard", "guard fence retry internal/httpadapter internal/scope", "an HTTP service must not build gRPC"},
+	{"middleware/httpguard", "guard fence retry internal/credential internal/httpadapter internal/scope internal/spelling", "an HTTP service must not build gRPC"},
 	{"middleware/ginguard", "guard middleware/httpguard internal/httpadapter github.com/gin-gonic/gin", "the rules stay in httpguard; a release freezes the internal names that it uses"},
 	{"middleware/echoguard", "guard middleware/httpguard middleware/echoguard/internal/adapter github.com/labstack/echo/v5", "a service on echo 5 must not build echo 4"},
 	{"middleware/echoguard/echo4guard", "guard middleware/httpguard middleware/echoguard/internal/adapter github.com/labstack/echo/v4", "a service on echo 4 must not build echo 5"},
 	{"middleware/echoguard/internal/adapter", "guard middleware/httpguard internal/httpadapter", "see ginguard"},
 	{"middleware/lockpage", "guard guard/job fence internal/runs internal/scope github.com/robfig/cron/v3 internal/untraced", "see httpguard"},
-	{"middleware/grpcguard", "guard fence internal/scope" + gRPC, ""},
+	{"middleware/grpcguard", "guard fence internal/credential internal/scope" + gRPC, ""},
 
 	{"internal/command/clitest", "internal/..." + goRedis + testify, "test code"},
 	{"internal/command/demo", "fence/... guard/... middleware/lockpage golang.org/x/term" + shipped + goRedis, "it shows the page"},

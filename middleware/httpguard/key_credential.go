@@ -1,0 +1,56 @@
+package httpguard
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/holdfast-go/holdfast/internal/credential"
+)
+
+// Cookie takes the value of the cookie called name, and returns its SHA-256 in lower-case hexadecimal digits. So a
+// session id appears in no span, log or list of locks. A request without the cookie, with an empty one or with several
+// is refused with 400. Cookie panics if name is not valid for a cookie.
+//
+// As the caller of [Idempotent] it returns the value itself, which that middleware hashes together with the key.
+func Cookie(name string) Key {
+	if (&http.Cookie{Name: name}).Valid() != nil {
+		panic(fmt.Sprintf("httpguard: Cookie: %q is no name of a cookie", name))
+	}
+	return hashed(func(r *http.Request) ([]string, error) {
+		var values []string
+		for _, cookie := range r.CookiesNamed(name) {
+			values = append(values, cookie.Value)
+		}
+		return only(values, "cookie", name)
+	})
+}
+
+// hashed replaces the single part that key returns by its hash, unless the key names a caller of Idempotent.
+func hashed(key Key) Key {
+	return func(r *http.Request) ([]string, error) {
+		parts, err := key(r)
+		if err != nil || namesCaller(r) {
+			return parts, err
+		}
+		return []string{credential.Hash(parts[0])}, nil
+	}
+}
+
+// callerKey leads to an *atomic.Bool that is true while Idempotent asks for the caller of a request. The names of
+// stored responses are made from plain credentials, and are part of the stored format.
+type callerKey struct{}
+
+func namesCaller(r *http.Request) bool {
+	asking, marked := r.Context().Value(callerKey{}).(*atomic.Bool)
+	return marked && asking.Load()
+}
+
+// askingForCaller returns a copy of r for which keys return plain credentials until done is called. The copy has to
+// take the place of r, since a caller function may change it, as by parsing its form.
+func askingForCaller(r *http.Request) (marked *http.Request, done func()) {
+	asking := new(atomic.Bool)
+	asking.Store(true)
+	return r.WithContext(context.WithValue(r.Context(), callerKey{}, asking)), func() { asking.Store(false) }
+}
