@@ -36,9 +36,10 @@ func (c call) run(ctx context.Context, req any, streams bool, work func(context.
 	if err != nil {
 		return c.refuse(ctx, err)
 	}
-	caller := scope.WithRequest(ctx, methodName(c.method))
-	if !streams {
-		caller = &scope.Handler{Context: caller, KeepsDeadline: hasServersDeadline(ctx)}
+	caller := &scope.Handler{
+		Context:       scope.WithRequest(ctx, methodName(c.method)),
+		KeepsDeadline: hasServersDeadline(ctx),
+		IsStream:      streams,
 	}
 	var ran, mine bool
 	var own, inside error
@@ -133,7 +134,7 @@ func (c call) refuse(ctx context.Context, err error) error {
 // is what the handler returned. inside is the error of a call that has interrupted it, or nil.
 func (c call) answer(ctx context.Context, err, own, inside error, mine bool) error {
 	gone := errors.Is(err, guard.ErrLost)
-	st, has := status.FromError(own)
+	st, has := chosenStatus(own)
 	misleads := own != nil && has && saysNotRun(st) // it is that of a call that the handler made
 	cutShort := inside != nil && !has
 	lostALock := gone || errors.Is(inside, guard.ErrLost) || errors.Is(own, fence.ErrStale)

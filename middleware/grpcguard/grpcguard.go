@@ -16,9 +16,10 @@ import (
 // Rules are the rules of one server. All methods may be called concurrently.
 type Rules struct {
 	rules         map[string]*rule
-	unary, stream bool        // there are rules known to be for such methods
-	unaryOn       atomic.Bool // UnaryServer was called
-	streamOn      atomic.Bool // StreamServer was called
+	unknown       map[string][]*rule // The program has no generated code for these. The key is the method without its service.
+	unary, stream bool               // there are rules known to be for such methods
+	unaryOn       atomic.Bool        // UnaryServer was called
+	streamOn      atomic.Bool        // StreamServer was called
 	reported      sync.Once
 }
 
@@ -31,15 +32,18 @@ type Rules struct {
 // If the code generated for a method's service is part of the program, New also
 // refuses a method that the service does not have, a path that the request does
 // not have or that cannot be a key, and a request type that is not the method's.
+//
+// Otherwise the name of the service may be misspelled. So until [Rules.Check] has found that method, each method of the
+// same name that has no rule is answered with INTERNAL, and the reason is logged once.
 func New(rules ...Rule) (*Rules, error) {
 	if len(rules) == 0 {
 		return nil, invalid("New: no rules")
 	}
-	g := &Rules{rules: make(map[string]*rule, len(rules))}
+	g := &Rules{rules: make(map[string]*rule, len(rules)), unknown: map[string][]*rule{}}
 	var bad []error
 	for _, one := range rules {
 		r := one.r
-		r.reported = new(sync.Once)
+		r.reported, r.served = new(sync.Once), new(atomic.Bool)
 		err := r.resolve()
 		if _, twice := g.rules[r.method]; twice && err == nil {
 			err = invalid("%s is listed twice", r.method)
@@ -49,9 +53,12 @@ func New(rules ...Rule) (*Rules, error) {
 			continue
 		}
 		g.rules[r.method] = &r
-		if r.desc != nil && r.streams() {
+		switch name := withoutService(r.method); {
+		case r.desc == nil:
+			g.unknown[name] = append(g.unknown[name], &r)
+		case r.streams():
 			g.stream = true
-		} else if r.desc != nil {
+		default:
 			g.unary = true
 		}
 	}
@@ -83,7 +90,11 @@ func (g *Rules) UnaryServer() grpc.UnaryServerInterceptor {
 		}
 		r := g.rules[info.FullMethod]
 		if r == nil {
-			return handler(ctx, req)
+			if err := g.refuseNamesake(ctx, info.FullMethod); err != nil {
+				return nil, err
+			}
+			resp, err := handler(ctx, req)
+			return resp, withoutLockText(err)
 		}
 		var resp any
 		c := call{r, func(md metadata.MD) { _ = grpc.SetTrailer(ctx, md) }} // fails only where there is no client
@@ -110,7 +121,10 @@ func (g *Rules) StreamServer() grpc.StreamServerInterceptor {
 		}
 		r := g.rules[info.FullMethod]
 		if r == nil {
-			return handler(srv, ss)
+			if err := g.refuseNamesake(ctx, info.FullMethod); err != nil {
+				return err
+			}
+			return withoutLockText(handler(srv, ss))
 		}
 		c := call{r, ss.SetTrailer}
 		first, err := c.first(ss)
@@ -126,18 +140,20 @@ func (g *Rules) StreamServer() grpc.StreamServerInterceptor {
 
 // Check compares the rules with the methods that s serves. Call it once all
 // services are registered, before Serve. The error matches guard.ErrInvalid and
-// names every listed method that s does not have, whose calls would run without
-// a lock under the name they really have, and every one whose interceptor was
+// names every listed method that s does not have, and every one whose interceptor was
 // never asked for. s is a *grpc.Server, or a wrapper of one.
 func (g *Rules) Check(s interface {
 	GetServiceInfo() map[string]grpc.ServiceInfo
 }) error {
 	services := s.GetServiceInfo()
 	var bad []error
-	for method := range g.rules {
+	for method, r := range g.rules {
 		service, name, _ := strings.Cut(method[1:], "/")
 		methods := services[service].Methods
 		i := slices.IndexFunc(methods, func(m grpc.MethodInfo) bool { return m.Name == name })
+		if i >= 0 {
+			r.served.Store(true)
+		}
 		switch {
 		case i < 0:
 			bad = append(bad, invalid("%s is listed and not served", method))
@@ -151,6 +167,24 @@ func (g *Rules) Check(s interface {
 	}
 	slices.SortFunc(bad, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 	return errors.Join(bad...)
+}
+
+// refuseNamesake returns the answer to a method without a rule if a rule that misspells its service may be meant for it,
+// and otherwise nil.
+func (g *Rules) refuseNamesake(ctx context.Context, fullMethod string) error {
+	for _, r := range g.unknown[withoutService(fullMethod)] {
+		if !r.served.Load() {
+			err := invalid("%s has no rule, and the service of the rule for %s is unknown; correct that name, "+
+				"or call Rules.Check before Serve", fullMethod, r.method)
+			r.report(ctx, err)
+			return misconfigured.fail(err, 0)
+		}
+	}
+	return nil
+}
+
+func withoutService(fullMethod string) string {
+	return fullMethod[strings.LastIndexByte(fullMethod, '/')+1:]
 }
 
 // half is the answer where only one interceptor is installed. The

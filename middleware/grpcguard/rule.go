@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/metadata"
@@ -16,6 +17,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/credential"
 )
 
 // Rule says which lock the calls of one method take. It is a plain value; [New]
@@ -58,6 +60,9 @@ func Method[Req any](fullMethod string, name func(ctx context.Context, req Req) 
 // Metadata is a rule for a method whose lock is c.Name of the values of the
 // call's metadata under keys, in order. A key is missing if it has no value, an
 // empty one, or several: it is not for this package to choose which one counts.
+//
+// A credential stays out of the name. For authorization, proxy-authorization, cookie and x-api-key, also with the prefix
+// grpcgateway-, the name has the SHA-256 of the value in lower-case hexadecimal digits.
 func Metadata(fullMethod string, c *guard.Guard, keys ...string) Rule {
 	r := newRule(fullMethod)
 	r.blind = true
@@ -80,6 +85,9 @@ func Metadata(fullMethod string, c *guard.Guard, keys ...string) Rule {
 				return guard.Name{}, lacks("the metadata key %q is missing or empty", key)
 			}
 			parts[i] = values[0]
+			if credential.IsHeader(key) {
+				parts[i] = credential.Hash(values[0])
+			}
 		}
 		return c.Name(parts...), nil
 	}
@@ -101,6 +109,7 @@ type rule struct {
 	desc     protoreflect.MethodDescriptor // nil if the program does not know the service
 	fresh    func() any                    // an empty request; nil if its type is not known
 	reported *sync.Once
+	served   *atomic.Bool // Check has found the method on a server.
 }
 
 func newRule(fullMethod string) rule { return rule{method: fullMethod, maxWait: 5 * time.Second} }

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/scope"
@@ -81,7 +80,7 @@ func (c call) track(ctx context.Context, locks *guard.Guard, work func(context.C
 	if own == nil {
 		return nil
 	}
-	st, hasStatus := status.FromError(own)
+	st, hasStatus := chosenStatus(own)
 	_, ofRule := errors.AsType[*failure](own)
 	cancelled := errors.Is(context.Cause(ctx), guard.ErrLost)
 	inside := interruption(ctx, own)
