@@ -29,13 +29,15 @@
 //
 // # Who may see it
 //
-// Only requests from this machine, for a host name of this machine, that name no
-// proxy. kubectl port-forward and ssh -L work as they are. [Allow] decides otherwise.
+// Only requests from this machine, for a host name of this machine, that have not passed an HTTP proxy.
+// kubectl port-forward and ssh -L work as they are. [Allow] decides otherwise.
 // Names of locks may contain customer data, see [HideNames].
 //
-// A proxy on the same machine may hide where requests come from: nginx does so with
-// a plain proxy_pass. The page is then open to everybody whom the proxy lets in. So
-// mount it on a port of its own, to which no proxy leads, and not beside your site.
+// A proxy is known by a header such as X-Forwarded-For, or by the lack of "Connection: keep-alive", which
+// browsers send and proxies remove. So a script has to send that header, unless it uses HTTP/2 with TLS.
+//
+// A TCP forwarder on the same machine looks like ssh -L, and so does a proxy that adds no header of its own
+// and is configured to send that one or to use HTTP/2 with TLS. Behind those, set Allow.
 //
 // # What it costs
 //

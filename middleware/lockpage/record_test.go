@@ -32,6 +32,7 @@ func newGuard(t testing.TB, page *lockpage.Page, opts ...guard.Option) *guard.Gu
 func ask(page http.Handler, query string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(http.MethodGet, "http://localhost/debug/locks?"+query, nil)
 	r.RemoteAddr = "127.0.0.1:1000"
+	r.Header.Set("Connection", "keep-alive")
 	w := httptest.NewRecorder()
 	page.ServeHTTP(w, r)
 	return w

@@ -37,6 +37,7 @@ func TestWhoMaySeeThePage(t *testing.T) {
 			for _, query := range []string{"", "?css", "?js"} {
 				r := httptest.NewRequest(http.MethodGet, "/debug/locks"+query, nil)
 				r.RemoteAddr, r.Host = tc.from, tc.host
+				r.Header.Set("Connection", "keep-alive")
 				if tc.header != "" {
 					r.Header.Set(tc.header, "for=1.2.3.4")
 				}
@@ -69,6 +70,7 @@ func TestThePageIsReadOnly(t *testing.T) {
 	for method, want := range map[string]int{http.MethodPost: 405, http.MethodDelete: 405, http.MethodHead: 200} {
 		r := httptest.NewRequest(method, "http://localhost/", nil)
 		r.RemoteAddr = "127.0.0.1:1"
+		r.Header.Set("Connection", "keep-alive")
 		w := httptest.NewRecorder()
 		lockpage.New().ServeHTTP(w, r)
 		assert.Equal(t, want, w.Code, method)
@@ -119,6 +121,7 @@ func watch(t *testing.T, url string) (int, <-chan string) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url+"?live", nil)
 	require.NoError(t, err)
+	r.Header.Set("Connection", "keep-alive")
 	answer, err := http.DefaultClient.Do(r)
 	require.NoError(t, err)
 	t.Cleanup(func() { answer.Body.Close() })
@@ -164,6 +167,7 @@ func TestStreamAsksNginxNotToBufferIt(t *testing.T) {
 	server := serve(t, lockpage.New())
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+"?live", http.NoBody)
 	require.NoError(t, err)
+	r.Header.Set("Connection", "keep-alive")
 	answer, err := server.Client().Do(r)
 	require.NoError(t, err)
 	defer answer.Body.Close()

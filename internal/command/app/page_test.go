@@ -41,6 +41,7 @@ func offered(t *testing.T, page http.Handler, name string) (commands []string) {
 	t.Helper()
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/?name="+url.QueryEscape(name), http.NoBody)
 	r.RemoteAddr = "127.0.0.1:1"
+	r.Header.Set("Connection", "keep-alive")
 	w := httptest.NewRecorder()
 	page.ServeHTTP(w, r)
 	assert.NotContains(t, w.Body.String(), pagePassword)

@@ -30,7 +30,8 @@ func show(ctx context.Context, in input, addr string, out io.Writer) error {
 		return err
 	}
 	store := memstore.New()
-	page := lockpage.New(lockpage.Store(store))
+	anybody := func(*http.Request) bool { return true } // The data is made up.
+	page := lockpage.New(lockpage.Store(store), lockpage.Allow(anybody))
 	server := &http.Server{Handler: page, ReadHeaderTimeout: time.Second}
 	var all sync.WaitGroup
 	all.Go(func() { err = server.Serve(listener) })

@@ -57,6 +57,7 @@ func play(t *testing.T, before time.Duration, query string, what func(w *world))
 func (w *world) get(query string) string {
 	r := httptest.NewRequest(http.MethodGet, "http://localhost/debug/locks?"+query, nil)
 	r.RemoteAddr = "127.0.0.1:1000"
+	r.Header.Set("Connection", "keep-alive")
 	answer := httptest.NewRecorder()
 	w.page.ServeHTTP(answer, r)
 	require.Equal(w.t, http.StatusOK, answer.Code)

@@ -88,6 +88,7 @@ func TestLocksInANamedSchema(t *testing.T) {
 		require.NotEmpty(t, command, holder)
 		page, get := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/?name=order", nil)
 		get.RemoteAddr = "127.0.0.1:1"
+		get.Header.Set("Connection", "keep-alive")
 		lockpage.New(lockpage.Store(s)).ServeHTTP(page, get)
 		assert.Contains(t, page.Body.String(), holder)
 		execute(t, db, command)
