@@ -1,6 +1,7 @@
 package httpguard_test
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/http/httptest"
@@ -19,6 +20,7 @@ import (
 // overloadedRoute gets five times the requests that it can serve. Its work takes longer than the tenth of the
 // deadline that the middleware leaves for it.
 type overloadedRoute struct {
+	id      string                    // It is 7 if empty.
 	giveUp  func(http.ResponseWriter) // It answers a request whose work was cancelled.
 	hangsUp bool                      // The timeout is that of the client, so the request has no deadline.
 	options []httpguard.Option
@@ -52,7 +54,7 @@ func (o overloadedRoute) serve(ctx context.Context, t *testing.T, locks *guard.G
 		}
 		w.WriteHeader(http.StatusNoContent)
 	})
-	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, "/?id=7", nil)
+	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodPost, "/?id="+cmp.Or(o.id, "7"), nil)
 	defer func() {
 		if p := recover(); p != nil {
 			assert.Equal(t, http.ErrAbortHandler, p)
