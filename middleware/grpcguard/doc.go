@@ -13,7 +13,8 @@
 // all processes that share the store; other methods pass. The lock is held from
 // before the handler starts until after it has returned, for a stream too. The
 // handler's context ends, with a cause matching guard.ErrLost, when the lease is
-// lost, and carries the fencing token (package fence).
+// lost, and carries the fencing token (package fence). All spellings of a UUID or a decimal integer are the same key; see
+// "Spellings of an id" in package httpguard.
 //
 // If the call is cancelled or reaches its client's deadline, a handler that has begun gets a minute more to finish, so
 // that the client's next call does not run beside it. The deadline of its context is that much later too. A method with
@@ -53,7 +54,7 @@
 //
 // # Errors of the handler
 //
-// A status that the handler chose reaches the client unchanged. The pushback -1 is added if its lease or that of a
+// A status that the handler chose keeps its code and details. The pushback -1 is added if its lease or that of a
 // lock inside it was lost, and to an ABORTED or UNAVAILABLE that has no RetryInfo.
 //
 // These errors of a handler are replaced:
@@ -66,11 +67,12 @@
 //   - Another service's answer that its call did not get a lock becomes the same too, because this call has run.
 //   - fence.ErrMissing and guard.ErrNested become INTERNAL, unless they have a status.
 //
-// Any other error is passed on as it is. That includes the guard.ErrHeld of a lock that the handler has taken itself,
-// whose text names the holder, so replace it with a status of your own.
+// Any other error keeps the code that gRPC gives it, which is UNKNOWN for the guard.ErrHeld of a lock that the handler has
+// taken itself. [StatusContext] has better codes.
 //
-// gRPC sends the whole text of an error that wraps a status. If such an error also holds the error of a lock, the
-// client gets only the message of that status.
+// A message that would name a lock or its holder is replaced, also in methods without a rule, and also if the handler has
+// copied the error's text into a status. If an error wraps both a status and the error of a lock, the client gets the
+// message of that status. The interceptors outside get the whole error, with the status that the client will see.
 //
 // A RetryInfo counts as the handler's request for a retry, even if it comes with the status of another service. And an
 // interceptor outside that turns an error into ABORTED or UNAVAILABLE invites a retry, unless it is inside [TrackUnary].
