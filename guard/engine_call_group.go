@@ -26,13 +26,10 @@ type group struct {
 type groupTerms struct {
 	allowance allowance // The work may outlast its caller by this much.
 
-	// own is empty, unless the names are spellings of this one. They then act as its single lock under [Do]: they share
-	// its wait, an overload may pass them over, MaxHold begins with the work, they are lost together, and the work
-	// sees the token of own.
-	own string
+	// isOneLock says that the names are spellings of the last one, and act as its single lock under [Do]. They share
+	// one wait, an overload may pass them over, MaxHold begins with the work, and they are lost together.
+	isOneLock bool
 }
-
-func (t groupTerms) isOneLock() bool { return t.own != "" }
 
 // maxNested is how many calls of a group the observers see nested in each other. Further ones are siblings, since each
 // lookup in a context walks through all its parents.
@@ -42,7 +39,7 @@ const maxNested = 64
 func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(context.Context) error) (ran bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	together := &plan{expendable: terms.isOneLock()}
+	together := &plan{expendable: terms.isOneLock}
 	together.group = &group{groupTerms: terms, calls: make(map[string]*call, len(names)), cancel: cancel}
 	together.group.lost, together.group.lose = context.WithCancelCause(context.Background())
 	var calls []*call
@@ -56,8 +53,8 @@ func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(conte
 		}
 	}()
 	for _, n := range names {
-		if terms.isOneLock() {
-			n = n.shortenedBy(timeQueued(calls))
+		if terms.isOneLock && len(calls) > 0 {
+			n = n.sharingWaitWith(calls[0])
 		}
 		c, err := acquire(ctx, n, n.waits(), together)
 		if err != nil {
@@ -70,14 +67,14 @@ func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(conte
 		}
 	}
 	last := calls[len(calls)-1]
-	fenced, stop := context.WithCancel(fencedBy(last.work, calls, terms.own)) // Done and Err need not pass each grant.
+	fenced, stop := context.WithCancel(fencedBy(last.work, calls)) // Done and Err need not pass each grant.
 	defer stop()
 	last.work, together.group.last = fenced, last
 	last.noteProgress()
 	if terms.allowance.length > 0 {
 		beginOvertime(terms.allowance, calls...)
 	}
-	if terms.isOneLock() {
+	if terms.isOneLock {
 		for _, c := range calls {
 			c.limitHold()
 		}
@@ -88,17 +85,14 @@ func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(conte
 	return true, err
 }
 
-// timeQueued returns how long calls have waited for their leases. A free lock's round trip does not count, or a short
-// limit that suffices for one name would always fail for two. It takes Guard.mu itself.
-func timeQueued(calls []*call) (total time.Duration) {
-	for _, c := range calls {
-		c.guard.mu.Lock()
-		if c.waiter != nil {
-			total += c.waited
-		}
-		c.guard.mu.Unlock()
+// sharingWaitWith returns n with what is left of its wait limit since first began. That is at least as long as a healthy
+// store may take, or a grant at the end of the wait would be followed by a false outage.
+func (n Name) sharingWaitWith(first *call) Name {
+	limit := n.waits()
+	if limit < 0 {
+		return n
 	}
-	return total
+	return n.Wait(max(limit-time.Since(first.began), n.guard.health.Limit(minSilence)))
 }
 
 // loseTogether releases the other leases of g once one is lost, even if the work hangs. So breaking one name frees all.
@@ -127,9 +121,8 @@ func (g *group) loseTogether() (stop func()) {
 	}
 }
 
-// fencedBy adds the tokens of calls to ctx, so that a fence checks all of them. That of innermost comes last, if there
-// is such a name.
-func fencedBy(ctx context.Context, calls []*call, innermost string) context.Context {
+// fencedBy adds the tokens of calls to ctx, so that a fence checks all of them.
+func fencedBy(ctx context.Context, calls []*call) context.Context {
 	var names []string
 	for _, c := range calls {
 		if c.token() != 0 {
@@ -138,9 +131,6 @@ func fencedBy(ctx context.Context, calls []*call, innermost string) context.Cont
 	}
 	if names == nil {
 		return ctx
-	}
-	if i := slices.Index(names, innermost); i >= 0 {
-		names = append(slices.Delete(names, i, i+1), innermost)
 	}
 	return fence.By(ctx, names...)
 }

@@ -14,13 +14,14 @@ import (
 // A handler with an unusual spelling holds the usual one in addition. Replacing its name instead would end the exclusion
 // with the program's other code, which may lock a padded number or an upper-case UUID as it is.
 
-// doInAllSpellings is [Do] for a handler whose lock n has other names in the usual spelling.
+// doInAllSpellings is [Do] for a handler whose lock n has other names in the usual spelling. Those come first,
+// so that the handlers of all spellings wait in one queue.
 func doInAllSpellings(ctx context.Context, n Name, usual []Name, fn func(context.Context) error) error {
-	names, err := inLockOrder(append(usual, n))
+	names, err := inLockOrder(usual)
 	if err != nil {
 		return err
 	}
-	return holdAll(ctx, names, groupTerms{allowance: n.guard.policy.allowanceFor(ctx), own: n.name}, fn)
+	return holdAll(ctx, append(names, n), groupTerms{allowance: n.guard.policy.allowanceFor(ctx), isOneLock: true}, fn)
 }
 
 // usualSpellings returns n with each UUID and each decimal integer in its usual form, for each way to read n. It leaves

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,7 +21,7 @@ import (
 
 const usualUUID = "7c1e5b0a-93df-4a6b-8c2d-0f4e6a8b1d3f"
 
-// unusualIDs maps spellings to the usual one. In the order of locking, the first comes before that and the second after it.
+// unusualIDs maps spellings to the usual one. In the order of the alphabet, the first comes before that and the second after it.
 var unusualIDs = map[string]string{"042": "42", "urn:uuid:" + usualUUID: usualUUID}
 
 // handle calls Do as a middleware does.
@@ -138,8 +139,8 @@ func TestAFenceRefusesAStaleHandlerAfterAnotherSpellingHasWritten(t *testing.T) 
 
 func TestBothSpellingsShareOneWait(t *testing.T) {
 	forUnusualIDs(t, func(t *testing.T, store *memstore.Store, own, usual guard.Name) {
-		rival(t, store, min(own.String(), usual.String()), 3*time.Second)
-		rival(t, store, max(own.String(), usual.String()), time.Minute)
+		rival(t, store, usual.String(), 3*time.Second)
+		rival(t, store, own.String(), time.Minute)
 		began := time.Now()
 		require.ErrorIs(t, handle(t.Context(), own.Wait(5*time.Second), nothing), guard.ErrHeld)
 		assert.Equal(t, 5*time.Second, time.Since(began))
@@ -153,9 +154,22 @@ func TestAWaitThatSufficesForOneFreeNameSufficesForBoth(t *testing.T) {
 	})
 }
 
+// A route with ServeUnlocked would run beside the holder after such an outage.
+func TestAGrantAtTheEndOfTheWaitIsFollowedByNoOutage(t *testing.T) {
+	for held := 800 * time.Millisecond; held < time.Second; held += 10 * time.Millisecond {
+		bubble(t, func(t *testing.T) {
+			store := memstore.New()
+			g := newGuard(t, acrossLink(store, always(40*time.Millisecond)))
+			rival(t, store, "42", held)
+			assert.NotErrorIs(t, handle(t.Context(), g.Name("042").Wait(time.Second), nothing), guard.ErrUnavailable, held)
+			require.NoError(t, g.Close(t.Context()))
+		})
+	}
+}
+
 func TestTheRefusalOfTheSecondSpellingIsNoProgress(t *testing.T) {
-	forUnusualIDs(t, func(t *testing.T, store *memstore.Store, own, usual guard.Name) {
-		rival(t, store, max(own.String(), usual.String()), time.Minute)
+	forUnusualIDs(t, func(t *testing.T, store *memstore.Store, own, _ guard.Name) {
+		rival(t, store, own.String(), time.Minute)
 		ctx, done, err := newGuard(t, store).Track(t.Context())
 		require.NoError(t, err)
 		defer done()
@@ -179,12 +193,12 @@ func TestAHandlerWithAnUnusualSpellingGetsOneOvertime(t *testing.T) {
 }
 
 func TestMaxHoldBeginsOnceAHandlerHasBothSpellings(t *testing.T) {
-	forUnusualIDs(t, func(t *testing.T, store *memstore.Store, own, usual guard.Name) {
-		rival(t, store, max(own.String(), usual.String()), 2*time.Second)
+	forUnusualIDs(t, func(t *testing.T, store *memstore.Store, own, _ guard.Name) {
+		rival(t, store, own.String(), 1500*time.Millisecond)
 		err := handle(t.Context(), own, func(ctx context.Context) error {
 			began := time.Now()
 			<-ctx.Done()
-			assert.Equal(t, time.Second, time.Since(began))
+			assert.Equal(t, 2*time.Second, time.Since(began))
 			synctest.Wait()
 			assert.Len(t, heldNames(t, store), 2, "the leases last until they expire or the work returns")
 			return nil
@@ -192,7 +206,7 @@ func TestMaxHoldBeginsOnceAHandlerHasBothSpellings(t *testing.T) {
 		var lost *guard.LostError
 		require.ErrorAs(t, err, &lost)
 		assert.Equal(t, guard.LostMaxHold, lost.Reason)
-	}, guard.MaxHold(time.Second))
+	}, guard.MaxHold(2*time.Second))
 }
 
 func TestBreakingEitherSpellingOfAHungHandlerFreesBoth(t *testing.T) {
@@ -227,14 +241,21 @@ func TestAllKeepsItsOtherNamesAfterALossUntilItsWorkReturns(t *testing.T) {
 	})
 }
 
-func TestHandlersAndAllTakeSpellingsInTheSameOrder(t *testing.T) {
-	for own, usual := range unusualIDs {
-		bubble(t, func(t *testing.T) {
-			store := acrossLink(memstore.New(), always(10*time.Millisecond))
-			a, b := newGuard(t, store, guard.Wait(time.Second)), newGuard(t, store, guard.Wait(time.Second))
-			handled := started(func() error { return handle(t.Context(), a.Name(own), nothing) })
-			assert.NoError(t, guard.All(t.Context(), []guard.Name{b.Name(own), b.Name(usual)}, nothing))
-			assert.NoError(t, <-handled)
-		})
-	}
+func TestHandlersOfAllSpellingsAreServedInTheOrderOfArrival(t *testing.T) {
+	forUnusualIDs(t, func(t *testing.T, _ *memstore.Store, own, usual guard.Name) {
+		var served []int
+		var all sync.WaitGroup
+		for i, name := range []guard.Name{usual, own, own, usual, usual, own} {
+			all.Go(func() {
+				assert.NoError(t, handle(t.Context(), name, func(context.Context) error {
+					time.Sleep(time.Second)
+					served = append(served, i)
+					return nil
+				}))
+			})
+			synctest.Wait()
+		}
+		all.Wait()
+		assert.Equal(t, []int{0, 1, 2, 3, 4, 5}, served)
+	})
 }

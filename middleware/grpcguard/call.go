@@ -31,7 +31,7 @@ func (c call) run(ctx context.Context, req any, streams bool, work func(context.
 	if err == nil {
 		err = checkName(n)
 	} else if _, chosen := status.FromError(err); chosen {
-		return err
+		return withoutLockText(err)
 	}
 	if err != nil {
 		return c.refuse(ctx, err)

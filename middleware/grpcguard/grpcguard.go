@@ -141,7 +141,8 @@ func (g *Rules) StreamServer() grpc.StreamServerInterceptor {
 // Check compares the rules with the methods that s serves. Call it once all
 // services are registered, before Serve. The error matches guard.ErrInvalid and
 // names every listed method that s does not have, and every one whose interceptor was
-// never asked for. s is a *grpc.Server, or a wrapper of one.
+// never asked for. s is a *grpc.Server, or a wrapper of one. A proxy with a
+// grpc.UnknownServiceHandler passes a value that lists the methods which it forwards.
 func (g *Rules) Check(s interface {
 	GetServiceInfo() map[string]grpc.ServiceInfo
 }) error {

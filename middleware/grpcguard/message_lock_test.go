@@ -116,6 +116,16 @@ func TestOnlyTheMessageOfALocksErrorIsReplaced(t *testing.T) {
 	}
 }
 
+func TestAClientReadsNoLockInTheStatusOfANameFunction(t *testing.T) {
+	refusal := status.Error(codes.NotFound, errorsOfLocks(t)["held"].Error())
+	w := start(t, setup{rules: func(*guard.Guard) []grpcguard.Rule {
+		name := func(context.Context, *testpb.SimpleRequest) (guard.Name, error) { return guard.Name{}, refusal }
+		return []grpcguard.Rule{grpcguard.Method(unary, name)}
+	}})
+	trailer, err := w.call(t.Context(), t, unary)
+	want{code: codes.NotFound, message: neutralMessage}.check(t, err, trailer)
+}
+
 // chattyError is the refusal of a store that has its own words for it.
 type chattyError struct{}
 

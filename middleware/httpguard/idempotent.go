@@ -114,13 +114,14 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, original *http.Request) {
 		return
 	}
 	r, named := askingForCaller(original)
-	defer handBack(original, r)
 	name, err := m.name(r)
 	named()
 	if errors.Is(err, ErrSkip) || err == nil && r.Context().Value(claimedKey{name: name.String()}) != nil {
-		m.next.ServeHTTP(w, r)
+		handBackBody(original, r)
+		m.next.ServeHTTP(w, original)
 		return
 	}
+	defer handBack(original, r)
 	request, body := "", r.Body
 	if err == nil {
 		request, body, err = m.readRequest(w, r)

@@ -47,10 +47,15 @@ func namesCaller(r *http.Request) bool {
 	return marked && asking.Load()
 }
 
-// askingForCaller returns a copy of r for which keys return plain credentials until done is called. The copy has to
-// take the place of r, since a caller function may change it, as by parsing its form.
+// askingForCaller returns a copy of r for which keys return plain credentials until done is called. A caller function
+// may change that copy, as by parsing its form.
 func askingForCaller(r *http.Request) (marked *http.Request, done func()) {
 	asking := new(atomic.Bool)
 	asking.Store(true)
 	return r.WithContext(context.WithValue(r.Context(), callerKey{}, asking)), func() { asking.Store(false) }
+}
+
+// handBackBody gives r what a caller function has made of the body of its copy.
+func handBackBody(r, marked *http.Request) {
+	r.Body, r.Form, r.PostForm, r.MultipartForm = marked.Body, marked.Form, marked.PostForm, marked.MultipartForm
 }

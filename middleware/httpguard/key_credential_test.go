@@ -110,23 +110,33 @@ func TestALockInsideIdempotentStillHashesTheCredential(t *testing.T) {
 	assert.Equal(t, bearerHash, answers(t, h, paymentWith("Authorization", bearer), http.StatusOK).Header().Get("Lock"))
 }
 
+func paymentForm(body string) *http.Request {
+	r := keyed(http.MethodPost, "/pay", body)
+	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	return r
+}
+
 func TestTheHandlerSeesWhatTheCallerFunctionDidToTheRequest(t *testing.T) {
 	byForm := func(r *http.Request) ([]string, error) { return []string{r.PostFormValue("user")}, nil }
 	h := httpguard.Idempotent(inMemory(t), byForm, time.Hour)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Amount", r.PostFormValue("amount"))
 	}))
-	form := func(body string) *http.Request {
-		r := keyed(http.MethodPost, "/pay", body)
-		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		return r
-	}
-	assert.Equal(t, "10", answers(t, h, form("user=ann&amount=10"), http.StatusOK).Header().Get("Amount"))
-	answers(t, h, form("user=ann&amount=99"), http.StatusUnprocessableEntity)
+	assert.Equal(t, "10", answers(t, h, paymentForm("user=ann&amount=10"), http.StatusOK).Header().Get("Amount"))
+	answers(t, h, paymentForm("user=ann&amount=99"), http.StatusUnprocessableEntity)
 }
 
-func TestMiddlewaresOutsideIdempotentLearnThePatternOfASkippedRequest(t *testing.T) {
+func TestASkippedRequestIsPassedOnItselfWithTheFormThatItsCallerHasParsed(t *testing.T) {
+	skip := func(r *http.Request) ([]string, error) { return []string{r.PostFormValue("user")}, httpguard.ErrSkip }
+	r := paymentForm("amount=10")
+	answers(t, httpguard.Idempotent(inMemory(t), skip, time.Hour)(http.HandlerFunc(func(_ http.ResponseWriter, got *http.Request) {
+		assert.Same(t, r, got)
+		assert.Equal(t, "10", got.PostFormValue("amount"))
+	})), r, http.StatusOK)
+}
+
+func TestMiddlewaresOutsideIdempotentLearnThePattern(t *testing.T) {
 	mux, r := http.NewServeMux(), payment()
 	mux.HandleFunc("POST /pay", ok)
-	answers(t, httpguard.Idempotent(inMemory(t), key(nil, httpguard.ErrSkip), time.Hour)(mux), r, http.StatusOK)
+	answers(t, stacked(inMemory(t), "idempotent", mux.ServeHTTP), r, http.StatusOK)
 	assert.Equal(t, "POST /pay", r.Pattern)
 }
