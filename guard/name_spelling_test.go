@@ -259,3 +259,22 @@ func TestHandlersOfAllSpellingsAreServedInTheOrderOfArrival(t *testing.T) {
 		assert.Equal(t, []int{0, 1, 2, 3, 4, 5}, served)
 	})
 }
+
+// The store is idle, so the difference between Do and a handler is the check of the spelling, and any second name.
+func BenchmarkSpellings(b *testing.B) {
+	g, err := guard.New(newIdleStore())
+	require.NoError(b, err)
+	for kind, id := range map[string]string{
+		"number": "42", "UUID": usualUUID, "long text": strings.Repeat("ab", 200), "upper-case UUID": strings.ToUpper(usualUUID),
+	} {
+		name := g.Class("order").Name(id)
+		for caller, ctx := range map[string]context.Context{"Do": b.Context(), "handler": &scope.Handler{Context: b.Context(), IsStream: true}} {
+			b.Run(kind+"/"+caller, func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					require.NoError(b, guard.Do(ctx, name, nothing))
+				}
+			})
+		}
+	}
+}

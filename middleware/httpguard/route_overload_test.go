@@ -18,7 +18,7 @@ import (
 )
 
 // overloadedRoute gets five times the requests that it can serve. Its work takes longer than the tenth of the
-// deadline that the middleware leaves for it.
+// deadline that the middleware leaves for it with longWait.
 type overloadedRoute struct {
 	id      string                    // It is 7 if empty.
 	giveUp  func(http.ResponseWriter) // It answers a request whose work was cancelled.
@@ -27,6 +27,9 @@ type overloadedRoute struct {
 }
 
 const peakTimeout = 5 * peak.Work
+
+// longWait lets the lock collapse. The default wait ends at half of the deadline, which prevents that.
+var longWait = []httpguard.Option{httpguard.MaxWait(peakTimeout)}
 
 func (o overloadedRoute) play(t *testing.T) (result peak.Result) {
 	load := peak.Load{Times: 5, Replicas: 1, Lasts: 20 * time.Second, Timeout: peakTimeout}
@@ -84,16 +87,18 @@ func TestAnOverloadedRouteWithADeadlineStaysUseful(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			result := overloadedRoute{giveUp: giveUp}.play(t)
-			assert.GreaterOrEqual(t, result.Useful(), 0.85)
-			assert.Empty(t, result.Overtaken())
+			for _, options := range [][]httpguard.Option{nil, longWait} {
+				result := overloadedRoute{giveUp: giveUp, options: options}.play(t)
+				assert.GreaterOrEqual(t, result.Useful(), 0.85)
+				assert.Empty(t, result.Overtaken())
+			}
 		})
 	}
 }
 
 func TestARouteThatAnswersInSpiteOfItsDeadlinePassesNobodyOver(t *testing.T) {
 	for _, status := range []int{http.StatusAccepted, http.StatusNotFound} {
-		assert.Empty(t, overloadedRoute{giveUp: giveUpWith(status)}.play(t).PassedOver(), status)
+		assert.Empty(t, overloadedRoute{giveUp: giveUpWith(status), options: longWait}.play(t).PassedOver(), status)
 	}
 }
 
