@@ -46,8 +46,9 @@ func integer(text string) (usual string, ok bool) {
 }
 
 const (
-	uuidDigits = 32
-	uuidLength = uuidDigits + 4
+	uuidDigits  = 32
+	uuidLength  = uuidDigits + 4
+	longestUUID = len("urn:uuid:") + uuidLength
 
 	standardUUID = `[[:xdigit:]]{8}(?:-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`
 	groupedUUID  = `[[:xdigit:]]{4}(?:-?[[:xdigit:]]{4}){7}`
@@ -58,7 +59,7 @@ var uuidSpellings = regexp.MustCompile(`^(?:(` + groupedUUID + `)|\{(` + grouped
 
 // UUID returns a UUID in lower case with four hyphens. It accepts the spellings that httpguard.UUID lists.
 func UUID(text string) (usual string, ok bool) {
-	if len(text) < uuidDigits {
+	if len(text) < uuidDigits || len(text) > longestUUID {
 		return "", false
 	}
 	if isUsualUUID(text) {
@@ -90,11 +91,10 @@ func isUsualUUID(text string) bool {
 		return false
 	}
 	for i := range len(form) {
-		allowed := "0123456789abcdef"
-		if form[i] == '-' {
-			allowed = "-"
-		}
-		if strings.IndexByte(allowed, text[i]) < 0 {
+		c := text[i]
+		isDigit := '0' <= c && c <= '9' || 'a' <= c && c <= 'f'
+		fits := isDigit && form[i] == 'x' || c == '-' && form[i] == '-'
+		if !fits {
 			return false
 		}
 	}

@@ -29,7 +29,7 @@ func TestEachSpellingHasTheUsualForm(t *testing.T) {
 		"0":   {"0", "00", "-0", "+0"},
 		uuid: {
 			uuid, strings.ToUpper(uuid), strings.ReplaceAll(uuid, "-", ""), "{" + uuid + "}", "URN:uuid:" + uuid, `"` + uuid + `"`,
-			"7c1e-5b0a-93df-4a6b-8c2d-0f4e-6a8b-1d3f", " " + uuid,
+			"{7c1e-5b0a-93df-4a6b-8c2d-0f4e-6a8b-1d3f}", "7c1e-5b0a93df-4a6b-8c2d-0f4e6a8b1d3f", " " + uuid,
 		},
 	} {
 		for _, text := range spellings {

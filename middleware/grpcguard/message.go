@@ -50,7 +50,7 @@ func withoutLockText(err error) error {
 	neutral.Message = neutralMessage
 	replaced := &failure{status.FromProto(neutral), err}
 	if _, chosen := chosenStatus(err); !chosen {
-		return unchosenStatus{replaced}
+		return unchosenError{replaced}
 	}
 	return replaced
 }
@@ -66,14 +66,14 @@ var lockText = regexp.MustCompile(`(?s)\b(?:` + strings.Join([]string{
 	`sqlfence: .*"`,
 }, "|") + `)`)
 
-// unchosenStatus is the error of a handler that has chosen no status. It has one only to replace its message.
-type unchosenStatus struct{ *failure }
+// unchosenError is the error of a handler that has chosen no status. It has one only to replace its message.
+type unchosenError struct{ *failure }
 
-// chosenStatus is status.FromError, except that the status of an [unchosenStatus] does not count.
+// chosenStatus is status.FromError, except that the status of an [unchosenError] does not count.
 func chosenStatus(err error) (st *status.Status, chosen bool) {
 	st, hasStatus := status.FromError(err)
 	inside, _ := errors.AsType[statusError](err)
-	_, unchosen := inside.(unchosenStatus)
+	_, unchosen := inside.(unchosenError)
 	return st, hasStatus && !unchosen
 }
 

@@ -15,7 +15,7 @@ import (
 //
 // As the caller of [Idempotent] it returns the value itself, which that middleware hashes together with the key.
 func Cookie(name string) Key {
-	if (&http.Cookie{Name: name}).Valid() != nil {
+	if (&http.Cookie{Name: name}).Valid() != nil { //nolint:gosec // This cookie is never sent.
 		panic(fmt.Sprintf("httpguard: Cookie: %q is no name of a cookie", name))
 	}
 	return hashed(func(r *http.Request) ([]string, error) {
