@@ -96,8 +96,7 @@ func (n Name) sharingWaitWith(first *call) Name {
 }
 
 // loseTogether releases the other leases of g once one is lost, even if the work hangs. So breaking one name frees all.
-// MaxHold is left out, since it lets each lease expire. The function that it returns ends that, and must be called
-// before the calls finish.
+// After MaxHold it releases nothing, since each lease then has to expire. Call stop before the calls finish.
 func (g *group) loseTogether() (stop func()) {
 	released := make(chan struct{})
 	stopWatching := context.AfterFunc(g.lost, func() {

@@ -31,7 +31,7 @@ func (n Name) usualSpellings() (names []Name) {
 		return nil
 	}
 	class, parts := "", n.name
-	if n.guard.label != "" { // The program has chosen it.
+	if n.guard.label != "" { // The class does not come from the client, so it keeps its spelling.
 		end := strings.IndexByte(n.name, '/') + 1
 		class, parts = n.name[:end], n.name[end:]
 	}

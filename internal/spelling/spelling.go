@@ -91,12 +91,19 @@ func isUsualUUID(text string) bool {
 		return false
 	}
 	for i := range len(form) {
-		c := text[i]
-		isDigit := '0' <= c && c <= '9' || 'a' <= c && c <= 'f'
-		fits := isDigit && form[i] == 'x' || c == '-' && form[i] == '-'
+		fits := isLowerHex(text[i])
+		if form[i] == '-' {
+			fits = text[i] == '-'
+		}
 		if !fits {
 			return false
 		}
 	}
 	return true
+}
+
+func isLowerHex(c byte) bool {
+	isDigit := '0' <= c && c <= '9'
+	isLetter := 'a' <= c && c <= 'f'
+	return isDigit || isLetter
 }
