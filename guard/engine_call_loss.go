@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
+	"github.com/holdfast-go/holdfast/internal/optional"
 )
 
 // This file handles a lost lease. During the work, the renewer or MaxHold ends the lease, and the work is cancelled.
@@ -150,7 +151,7 @@ func (c *call) takenDuringWork(l *Lease, reason string) (taken bool) {
 // heldByAnotherBefore reports whether the store has a later holder than c that came in before ended.
 func (c *call) heldByAnotherBefore(ctx context.Context, ended time.Time) bool {
 	inspector, canInspect := As[Inspector](c.guard.store)
-	ages, statesTolerance := As[interface{ AgeTolerance() time.Duration }](c.guard.store)
+	ages, statesTolerance := As[optional.AgeTolerator](c.guard.store)
 	if !canInspect || !statesTolerance {
 		return false
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard/internal/health"
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
+	"github.com/holdfast-go/holdfast/internal/optional"
 )
 
 // This file wraps the store. It limits acquisitions, repeats the requests of operations, and normalizes the store's
@@ -57,7 +58,7 @@ func (g *core) admit(ctx context.Context, r *Request, sent time.Time) (l Lease, 
 // an attempt doubles whenever it is reached, so a slow link works and a lost request costs little.
 func (g *core) retryRequest(ctx context.Context, name string, request func(context.Context) error) error {
 	limit, delay := 2*g.health.Limit(tryLimit/2), 20*time.Millisecond // A request may take several round trips.
-	if store, ok := As[requestLimiter](g.store); ok {
+	if store, ok := As[optional.RequestLimiter](g.store); ok {
 		limit = max(limit, store.RequestLimit())
 	}
 	var last error
@@ -92,10 +93,6 @@ func (g *core) retryRequest(ctx context.Context, name string, request func(conte
 	return ended(ctx, name, last)
 }
 
-// requestLimiter is a store whose requests consist of many steps, each with its own time limit, as on a Redlock.
-// Starting such a request again before RequestLimit has passed would only throw its progress away.
-type requestLimiter interface{ RequestLimit() time.Duration }
-
 // outage returns the error of the failed attempts since a time. A single quick failure is returned as it is.
 func (g *core) outage(name string, since time.Time, cause error) error {
 	if earlier, ok := cause.(*outageError); ok { //nolint:errorlint // A wrapper adds detail, so it stays.
@@ -111,10 +108,15 @@ func (g *core) outage(name string, since time.Time, cause error) error {
 // silenceAdvice returns the store's explanation for an unanswered renewal, or nil if it has none. The
 // renewal's own error comes too late, since the work must be cancelled without waiting for it.
 func (g *core) silenceAdvice(term *renew.Lease) error {
-	if s, ok := As[interface{ SilenceAdvice() string }](g.store); ok && term.Unanswered() {
-		return fmt.Errorf("%w: a renewal got no answer (%s)", ErrUnavailable, s.SilenceAdvice())
+	store, ok := As[optional.SilenceAdviser](g.store)
+	if !ok || !term.Unanswered() {
+		return nil
 	}
-	return nil
+	cause := store.SilenceAdvice()
+	if cause == "" {
+		return nil
+	}
+	return fmt.Errorf("%w: a renewal got no answer (%s)", ErrUnavailable, cause)
 }
 
 // safeStore is a store whose errors the engine can rely on. A panic becomes an error, since many requests run on
@@ -190,7 +192,7 @@ func recovered(err *error) {
 // result is unknown.
 func (s safeStore) newMonitor() *health.Monitor {
 	var shardOf func(string) string
-	if sharded, ok := As[interface{ Shard(name string) string }](s); ok {
+	if sharded, ok := As[optional.Sharder](s); ok {
 		shardOf = func(name string) (shard string) {
 			callSafely("the store's Shard", func() { shard = sharded.Shard(name) })
 			return shard
@@ -208,7 +210,7 @@ func (s safeStore) newMonitor() *health.Monitor {
 
 // mayGrantLate asks the optional method of that name, see [Store].
 func (s safeStore) mayGrantLate(owner string) (may bool) {
-	if store, ok := As[interface{ MayGrantLate(owner string) bool }](s); ok {
+	if store, ok := As[optional.LateGranter](s); ok {
 		callSafely("the store's MayGrantLate", func() { may = store.MayGrantLate(owner) })
 	}
 	return may

@@ -13,6 +13,8 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/guard/redlock"
+	"github.com/holdfast-go/holdfast/internal/optional"
 	"github.com/holdfast-go/holdfast/retry"
 )
 
@@ -180,5 +182,35 @@ func TestAPanicOfTheStoreCostsOneCall(t *testing.T) {
 		}))
 		require.NoError(t, g.Close(t.Context()))
 		assert.True(t, free(t, store.Store, "a"))
+	})
+}
+
+// advising names a cause of silence, as pgstore does.
+type advising struct {
+	guard.Store
+
+	advice string
+}
+
+func (s advising) SilenceAdvice() string { return s.advice }
+
+func TestALossAfterSilenceHasTheAdviceOfTheStoreOrOfItsNodes(t *testing.T) {
+	silent := func(advice string) guard.Store {
+		f := newFaults()
+		f.renew = func(ctx context.Context, _ guard.Lease) (guard.Lease, error) { return guard.Lease{}, hang(ctx) }
+		return advising{f, advice}
+	}
+	bubble(t, func(t *testing.T) {
+		loss := func(store guard.Store) error { return guard.Do(t.Context(), newGuard(t, store).Name("a"), untilDone) }
+		require.ErrorContains(t, loss(silent("the pool is full")), "a renewal got no answer (the pool is full)")
+
+		err := loss(silent(""))
+		require.ErrorIs(t, err, guard.ErrLost)
+		assert.NotContains(t, err.Error(), "()")
+
+		quorum, err := redlock.New([]guard.Store{silent(""), silent("the pool is full"), silent("")})
+		require.NoError(t, err)
+		adviser, _ := guard.As[optional.SilenceAdviser](quorum)
+		assert.Equal(t, "the pool is full", adviser.SilenceAdvice())
 	})
 }

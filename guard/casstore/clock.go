@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/optional"
 )
 
 const (
@@ -68,6 +70,8 @@ func notBefore(now, written time.Time) time.Time {
 	}
 	return now.Round(0).UTC()
 }
+
+var _ optional.AgeTolerator = (*Store)(nil)
 
 // AgeTolerance returns by how much the age of a lease can be too high, see [guard.Store]. The time of its grant
 // may be an estimate, and may come from another of the server's clocks.

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/casstore"
 	"github.com/holdfast-go/holdfast/internal/kubeclient"
+	"github.com/holdfast-go/holdfast/internal/optional"
 )
 
 type locks = casstore.Store
@@ -23,6 +24,11 @@ type Store struct {
 }
 
 var namespaceName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+
+var (
+	_ optional.AgeTolerator    = (*Store)(nil)
+	_ optional.CommandTargeter = (*Store)(nil)
+)
 
 // New returns a Store on the API server at serverURL. It sends nothing yet. The client supplies the
 // authentication; with client-go, pass rest.HTTPClientFor(config) and config.Host.

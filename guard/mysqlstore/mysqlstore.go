@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
 	"github.com/holdfast-go/holdfast/guard/internal/safesql"
+	"github.com/holdfast-go/holdfast/internal/optional"
 )
 
 type locks = cas.Store
@@ -32,6 +33,11 @@ var dsnTLS = regexp.MustCompile(`(?:^|@)tcp\([^@()]*\)/[^@]*[?&]tls=([^&@]+)[^@]
 
 // builtInTLS lists the driver's own TLS configurations, which have no client certificate.
 var builtInTLS = []string{"0", "1", "false", "true", "skip-verify", "preferred"}
+
+var (
+	_ optional.AgeTolerator    = (*Store)(nil)
+	_ optional.CommandTargeter = (*Store)(nil)
+)
 
 // Open returns a Store on the database that sql.Open(driver, dsn) opens, which must be on the primary.
 // It sends nothing yet.

@@ -5,26 +5,16 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/optional"
 )
-
-// locator is a store that the holdfast command can reach, unless kind is empty. The URLs are left
-// out if they are secret or not enough to connect.
-type locator interface {
-	CommandTarget() (kind string, urls, flags []string)
-}
-
-// breaker is a store that has a command of its own to take a lock away.
-type breaker interface {
-	BreakCommand(name string, token fence.Token) string
-}
 
 // target says how the commands on the page reach the store.
 type target struct {
 	kind        string // empty if the store is unknown or unreachable
 	unreachable bool
 	flags       []string
-	setup       string  // what the reader has to do first, with a leading space
-	breaks      breaker // nil if the store has no command of its own
+	setup       string                  // what the reader has to do first, with a leading space
+	breaks      optional.BreakCommander // nil if the store has no command of its own
 }
 
 // targetOf takes nil for a page that was not given its store.
@@ -33,9 +23,9 @@ func targetOf(s guard.Store) (t target) {
 	if s == nil {
 		return target{setup: setup + "the store’s URL, and add its --prefix or --schema: without lockpage.Store the page does not know them."}
 	}
-	t.breaks, _ = guard.As[breaker](s)
+	t.breaks, _ = guard.As[optional.BreakCommander](s)
 	var urls, flags []string
-	if l, ok := guard.As[locator](s); ok {
+	if l, ok := guard.As[optional.CommandTargeter](s); ok {
 		t.kind, urls, flags = l.CommandTarget()
 	}
 	for _, u := range urls {
@@ -63,7 +53,7 @@ func (t target) breakCommand(name string, token fence.Token) string {
 		return ""
 	}
 	line := t.breaks.BreakCommand(name, token)
-	if t.kind == "PostgreSQL" {
+	if line != "" && t.kind == "PostgreSQL" {
 		line += ";" // psql waits for it.
 	}
 	return line

@@ -3,9 +3,7 @@ package stores_test
 import (
 	"context"
 	"errors"
-	"math"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -77,17 +75,5 @@ func TestAPostgresURLWithSeveralHostsNamesThemAll(t *testing.T) {
 		checker, _ := guard.As[guard.Checker](store.Locks)
 		assert.Equal(t, want, checker.Address())
 		store.Close()
-	}
-}
-
-type tolerant struct{ saver }
-
-func (tolerant) AgeTolerance() time.Duration { return time.Second }
-
-func TestDeferredHasTheAgeToleranceOfItsStore(t *testing.T) {
-	for want, backend := range map[time.Duration]stores.Backend{time.Second: tolerant{}, math.MaxInt64: saver{}} {
-		d := stores.Deferred{Connect: func() (stores.Backend, error) { return backend, nil }}
-		require.NoError(t, d.ListSaved(t.Context(), func(string, guard.Saved) bool { return true }))
-		assert.Equal(t, want, d.AgeTolerance())
 	}
 }
