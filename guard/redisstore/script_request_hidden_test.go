@@ -109,7 +109,7 @@ func TestHooksSeeCommandsAndKeysButNoStoredValue(t *testing.T) {
 	t.Run("on a Cluster", func(t *testing.T) {
 		t.Parallel()
 		cluster, seen := redistest.Cluster(t), &transcript{}
-		rdb := cluster.Client(t, redistest.ClusterAsInTheManual)
+		rdb := cluster.Client(t)
 		rdb.AddHook(seen)
 		rdb.OnNewNode(func(node *redis.Client) { node.AddHook(seen) })
 		storeAndBreak(t, newGuard(t, rdb), cluster.Client(t), "x")

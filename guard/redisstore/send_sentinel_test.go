@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime/pprof"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,7 +16,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
-// watchedClient has the options of the manual, and reaches all servers through links.
+// watchedClient reaches all servers through links.
 type watchedClient struct {
 	*redistest.Links
 
@@ -26,12 +27,16 @@ type watchedClient struct {
 func newWatchedClient(t *testing.T, w *redistest.Watch, edit ...func(*redis.FailoverOptions)) watchedClient {
 	t.Helper()
 	links, o := w.Links(t), w.Options()
-	redistest.AsInTheManual(o)
 	for _, f := range edit {
 		f(o)
 	}
 	rdb := links.Client(t, o)
 	return watchedClient{links, rdb, guardOn(t, newStore(t, rdb))}
+}
+
+// shortTimeouts makes the store judge a Sentinel after 1.8 s.
+func shortTimeouts(o *redis.FailoverOptions) {
+	o.ReadTimeout, o.DialTimeout = 2*time.Second, 2*time.Second
 }
 
 // connect returns the link to the Sentinel in use.
@@ -67,6 +72,70 @@ func TestASilentSentinelIsReplaced(t *testing.T) {
 	}
 }
 
+// go-redis discards a new Sentinel if a dial has run out of time while it waited for the search.
+func TestTheProgramsOwnDialsDoNotDiscardTheNewSentinel(t *testing.T) {
+	t.Parallel()
+	c := newWatchedClient(t, redistest.Sentinel(t, 1, 60_000), shortTimeouts)
+	c.connect(t).Stall()
+	c.Primary.Forget()
+	locked := make(chan error, 1)
+	go func() { locked <- c.lock(t) }()
+
+	var reads sync.WaitGroup
+	for tick := time.Tick(200 * time.Millisecond); len(locked) == 0 && c.Choices() < 3; <-tick {
+		reads.Go(func() { _ = c.rdb.Get(t.Context(), "page").Err() }) // It only has to dial.
+	}
+	require.NoError(t, <-locked)
+	reads.Wait()
+	assert.EqualValues(t, 2, c.Choices())
+}
+
+// On go-redis 9.22 such a handshake has no limit, and keeps its slot of the pool.
+func TestADialToAFrozenPrimaryWithTLSEnds(t *testing.T) {
+	t.Parallel()
+	w := redistest.SentinelTLS(t, 1, 60_000)
+	o := w.Options()
+	o.DialerRetries, o.MaxRetries = 1, -1
+	rdb := redis.NewFailoverClient(o)
+	defer rdb.Close()
+	newStore(t, rdb)
+	w.Servers[0].Freeze()
+
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	require.Error(t, rdb.Ping(ctx).Err())
+	assert.NoError(t, ctx.Err(), "the dial has not ended by itself")
+}
+
+func TestAFailoverClusterClientLeavesOnlyASilentSentinel(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		trouble func(inUse *redistest.Proxy)
+		choices int64
+	}{
+		"silent":  {(*redistest.Proxy).Stall, 2},
+		"answers": {func(*redistest.Proxy) {}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := redistest.Sentinel(t, 1, 60_000)
+			links, o := w.Links(t), w.Options()
+			o.Dialer = redistest.Through(links.Sentinels...)
+			rdb := redis.NewFailoverClusterClient(o)
+			defer rdb.Close()
+			store := newStore(t, rdb)
+			acquire(t, store, request("first"))
+
+			tc.trouble(links.FirstChoice(t))
+			w.Servers[0].Freeze()
+			_, err := store.Acquire(t.Context(), request("x")) // It fails after the ReadTimeout, so after the Sentinel's limit.
+			require.Error(t, err)
+			eventually(t, "the choice of a Sentinel", func() bool { return links.Choices() >= tc.choices })
+			assert.Equal(t, tc.choices, links.Choices())
+		})
+	}
+}
+
 func TestASentinelThatAnswersIsKept(t *testing.T) {
 	t.Parallel()
 	w := redistest.Sentinel(t, 1, 60_000)
@@ -88,7 +157,7 @@ func TestASentinelThatAnswersIsKept(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newWatchedClient(t, w)
+			c := newWatchedClient(t, w, shortTimeouts)
 			end := begin(c, c.connect(t))
 			defer time.AfterFunc(trouble, end).Stop()
 			require.NoError(t, c.lock(t))
@@ -100,7 +169,7 @@ func TestASentinelThatAnswersIsKept(t *testing.T) {
 // searchingClient has left its Sentinel, and finds no other. The read that caused this has long given up.
 func searchingClient(t *testing.T) watchedClient {
 	t.Helper()
-	c := newWatchedClient(t, redistest.Sentinel(t, 1, 60_000), func(o *redis.FailoverOptions) {
+	c := newWatchedClient(t, redistest.Sentinel(t, 1, 60_000), shortTimeouts, func(o *redis.FailoverOptions) {
 		o.DialerRetries = 1 // Otherwise the pool's own dials would go on for long, and do the store's work.
 	})
 	c.connect(t)

@@ -17,9 +17,6 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
-// parametersOfTheManual are those that it gives for the URL of a Sentinel.
-const parametersOfTheManual = "&read_timeout=2s&dial_timeout=2s&max_concurrent_dials=1"
-
 func sentinelURL(address string) string {
 	return "redis://" + address + "?master_name=" + redistest.Watched
 }
@@ -69,11 +66,8 @@ func TestACommandOutlastsAFrozenSentinel(t *testing.T) {
 
 func TestACommandOutlastsAFreezeOfThePrimaryAndItsSentinel(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/command.md")
-	require.NoError(t, err)
-	require.Contains(t, string(page), "`"+parametersOfTheManual+"`")
 	w := redistest.Sentinel(t, 1, 7000)
-	outlasts(t, sentinelURL(w.Sentinels[0].Addr())+parametersOfTheManual, w.Servers[1], func() {
+	outlasts(t, sentinelURL(w.Sentinels[0].Addr()), w.Servers[1], func() {
 		w.FreezeSentinelInUse(t)
 		w.Servers[0].Freeze()
 	})
@@ -85,9 +79,21 @@ func TestACommandConnectsAlthoughOneSentinelIsFrozen(t *testing.T) {
 	w := redistest.Sentinel(t, 1, 60_000)
 	w.Sentinels[1].Freeze()
 	url := sentinelURL(w.Sentinels[0].Addr()) + "&addr=" + w.Sentinels[1].Addr()
-	for _, parameters := range []string{parametersOfTheManual, "&dial_timeout=2s", "&read_timeout=30s"} {
+	for _, parameters := range []string{"", "&read_timeout=2s&dial_timeout=2s&max_concurrent_dials=1", "&dial_timeout=2s", "&read_timeout=30s"} {
 		p := clitest.Begin(t, "--store", url+parameters, "-n", "a", "--", "true")
 		assert.Zero(t, p.End(), "%s: %s", parameters, p.Err.String())
+	}
+}
+
+// These verbs connect only once.
+func TestLsAndCheckWorkAlthoughOneSentinelIsFrozen(t *testing.T) {
+	t.Parallel()
+	w := redistest.Sentinel(t, 1, 60_000)
+	w.Sentinels[1].Freeze()
+	url := sentinelURL(w.Sentinels[0].Addr()) + "&addr=" + w.Sentinels[1].Addr()
+	for _, verb := range []string{"ls", "check"} {
+		out, err := clitest.Command(verb, "--store", url).CombinedOutput()
+		assert.NoError(t, err, "%s: %s", verb, out)
 	}
 }
 

@@ -21,7 +21,12 @@ import (
 // time that the lease had left when it was renewed. A busy process makes ten other calls a second meanwhile.
 func leftAfter(t *testing.T, g *guard.Guard, busy bool, trouble func()) time.Duration {
 	t.Helper()
-	id := redistest.Unique(t)
+	return leftUnder(t, g, redistest.Unique(t), busy, trouble)
+}
+
+// leftUnder is [leftAfter] with a given name of the lock.
+func leftUnder(t *testing.T, g *guard.Guard, id string, busy bool, trouble func()) time.Duration {
+	t.Helper()
 	l, err := guard.Acquire(t.Context(), g.Name(id))
 	require.NoError(t, err)
 	end := l.Until()
@@ -44,9 +49,30 @@ func leftAfter(t *testing.T, g *guard.Guard, busy bool, trouble func()) time.Dur
 	return left
 }
 
+func untuned(*redis.FailoverOptions) {}
+
+// tuned sets options that a client does not need, but may have.
+func tuned(o *redis.FailoverOptions) {
+	o.ReadTimeout, o.DialTimeout, o.MaxConcurrentDials = 2*time.Second, 2*time.Second, 1
+}
+
+// keepReading makes the program read five keys a second with rdb, for the rest of the test.
+func keepReading(t *testing.T, rdb redis.UniversalClient) {
+	t.Helper()
+	var reads sync.WaitGroup
+	t.Cleanup(reads.Wait)
+	reads.Go(func() {
+		for tick := time.Tick(200 * time.Millisecond); t.Context().Err() == nil; <-tick {
+			reads.Go(func() { _ = rdb.Get(t.Context(), "page").Err() }) // It only has to use the pool.
+		}
+	})
+}
+
 func TestAHolderOutlastsTroubleWithItsSentinel(t *testing.T) {
 	w := redistest.Sentinel(t, 1, 60_000)
-	defaults := func(*redis.FailoverOptions) {}
+	shortRead := func(o *redis.FailoverOptions) { o.ReadTimeout = 2 * time.Second }
+	shortDial := func(o *redis.FailoverOptions) { o.DialTimeout = 2 * time.Second }
+	oneDial := func(o *redis.FailoverOptions) { o.MaxConcurrentDials = 1 }
 	dropped := func(l *redistest.Links, _ *redistest.Proxy) {
 		for _, p := range l.All() {
 			p.Forget()
@@ -55,19 +81,25 @@ func TestAHolderOutlastsTroubleWithItsSentinel(t *testing.T) {
 	off := func(l *redistest.Links, inUse *redistest.Proxy) { l.SwitchOff(inUse); l.Primary.Reset() }
 	offAfterReset := func(l *redistest.Links, inUse *redistest.Proxy) { off(l, inUse); inUse.Reset() }
 	frozen := func(l *redistest.Links, inUse *redistest.Proxy) { inUse.Stall(); l.Primary.Reset() }
+	frozenAfterReset := func(l *redistest.Links, inUse *redistest.Proxy) { inUse.Reset(); frozen(l, inUse) }
 
 	for name, tc := range map[string]struct {
 		options func(*redis.FailoverOptions)
 		trouble func(*redistest.Links, *redistest.Proxy)
 		margin  time.Duration
 	}{
-		"defaults, dropped":           {defaults, dropped, 5 * time.Second},
-		"defaults, off":               {defaults, off, 5 * time.Second},
-		"defaults, off after a reset": {defaults, offAfterReset, 5 * time.Second},
-		"manual, dropped":             {redistest.AsInTheManual, dropped, 10 * time.Second},
-		"manual, off":                 {redistest.AsInTheManual, off, 10 * time.Second},
-		"manual, off after a reset":   {redistest.AsInTheManual, offAfterReset, 10 * time.Second},
-		"manual, frozen":              {redistest.AsInTheManual, frozen, 10 * time.Second},
+		"defaults, dropped":              {untuned, dropped, 5 * time.Second},
+		"defaults, off":                  {untuned, off, 5 * time.Second},
+		"defaults, off after a reset":    {untuned, offAfterReset, 5 * time.Second},
+		"defaults, frozen":               {untuned, frozen, 5 * time.Second},
+		"defaults, frozen after a reset": {untuned, frozenAfterReset, 5 * time.Second},
+		"short ReadTimeout, frozen":      {shortRead, frozen, 5 * time.Second},
+		"short DialTimeout, frozen":      {shortDial, frozen, 5 * time.Second},
+		"one dial at a time, frozen":     {oneDial, frozen, 5 * time.Second},
+		"tuned, dropped":                 {tuned, dropped, 10 * time.Second},
+		"tuned, off":                     {tuned, off, 10 * time.Second},
+		"tuned, off after a reset":       {tuned, offAfterReset, 10 * time.Second},
+		"tuned, frozen":                  {tuned, frozen, 10 * time.Second},
 	} {
 		for _, busy := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, busy %v", name, busy), func(t *testing.T) {
@@ -85,42 +117,60 @@ func TestAHolderOutlastsTroubleWithItsSentinel(t *testing.T) {
 }
 
 func TestAHolderOutlastsAFreezeOfThePrimaryAndItsSentinel(t *testing.T) {
-	for _, busy := range []bool{false, true} {
-		t.Run(fmt.Sprint("busy ", busy), func(t *testing.T) {
-			t.Parallel()
-			w := redistest.Sentinel(t, 1, 8000) // The failover takes about 10 s.
-			o := w.Options()
-			redistest.AsInTheManual(o)
-			rdb := redis.NewFailoverClient(o)
-			t.Cleanup(func() { _ = rdb.Close() })
-			var failover sync.WaitGroup
-			defer failover.Wait()
-			left := leftAfter(t, newGuard(t, rdb), busy, func() {
-				observer := w.FreezeSentinelInUse(t)
-				w.Servers[0].Freeze()
-				failover.Go(func() {
-					promoted := func() bool { return w.Current(observer) == w.Servers[1] }
-					began := time.Now()
-					assert.Eventually(t, promoted, time.Minute, 50*time.Millisecond)
-					t.Logf("the failover took %.1f s", time.Since(began).Seconds())
+	plain := func(o *redis.FailoverOptions) redis.UniversalClient { return redis.NewFailoverClient(o) }
+	routing := func(o *redis.FailoverOptions) redis.UniversalClient { return redis.NewFailoverClusterClient(o) }
+	withOptions := func(o *redis.FailoverOptions) redis.UniversalClient { tuned(o); return plain(o) }
+
+	for name, tc := range map[string]struct {
+		start func(t testing.TB, replicas, downAfter int, args ...string) *redistest.Watch
+		open  func(*redis.FailoverOptions) redis.UniversalClient
+	}{
+		"defaults":                       {redistest.Sentinel, plain},
+		"defaults with TLS":              {redistest.SentinelTLS, plain},
+		"tuned":                          {redistest.Sentinel, withOptions},
+		"FailoverClusterClient":          {redistest.Sentinel, routing},
+		"FailoverClusterClient with TLS": {redistest.SentinelTLS, routing},
+	} {
+		for _, busy := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s, busy %v", name, busy), func(t *testing.T) {
+				t.Parallel()
+				w := tc.start(t, 1, 8000) // The failover takes about 10 s.
+				rdb := tc.open(w.Options())
+				t.Cleanup(func() { _ = rdb.Close() })
+				if busy {
+					keepReading(t, rdb)
+				}
+				var failover sync.WaitGroup
+				defer failover.Wait()
+				left := leftAfter(t, newGuard(t, rdb), busy, func() {
+					observer := w.FreezeSentinelInUse(t)
+					w.Servers[0].Freeze()
+					failover.Go(func() {
+						promoted := func() bool { return w.Current(observer) == w.Servers[1] }
+						began := time.Now()
+						assert.Eventually(t, promoted, time.Minute, 50*time.Millisecond)
+						t.Logf("the failover took %.1f s", time.Since(began).Seconds())
+					})
 				})
+				assert.Greater(t, left, 5*time.Second)
 			})
-			assert.Greater(t, left, 5*time.Second)
-		})
+		}
 	}
 }
 
 // A near server's first caller sends its request itself, so no worker watches over it.
 func TestALoneCallOutlastsTheLossOfItsSentinel(t *testing.T) {
 	w := redistest.Sentinel(t, 1, 60_000)
-	links, o := w.Links(t), w.Options()
-	redistest.AsInTheManual(o)
-	g := newGuard(t, links.Client(t, o))
-	for i := range 10 {
-		tryFree(t, g, i)
+	for wait, options := range map[time.Duration]func(*redis.FailoverOptions){5 * time.Second: tuned, 8 * time.Second: untuned} {
+		links, o := w.Links(t), w.Options()
+		options(o)
+		g := newGuard(t, links.Client(t, o))
+		for i := range 10 {
+			tryFree(t, g, i)
+		}
+		links.SwitchOff(links.FirstChoice(t))
+		links.Primary.Reset()
+		soon(t, func() bool { _, open := links.Primary.Connections(); return open == 0 })
+		require.NoError(t, guard.Do(t.Context(), g.Name("x").Wait(wait), nothing))
 	}
-	links.SwitchOff(links.FirstChoice(t))
-	links.Primary.Reset()
-	soon(t, func() bool { _, open := links.Primary.Connections(); return open == 0 })
-	require.NoError(t, guard.Do(t.Context(), g.Name("x").Wait(5*time.Second), nothing))
 }

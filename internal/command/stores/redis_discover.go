@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -23,7 +24,7 @@ func (r *redisServer) discover() *Store {
 		if !single {
 			return r.store, nil
 		}
-		switch mode, err := serverMode(node); {
+		switch mode, err := serverMode(node, r.connectLimit()); {
 		case r.address.Query.Has("master_name") && redis.IsAuthError(err):
 			return nil, Refused(fmt.Errorf(`%w (the password before "@" and --sentinel-password-file are for the Sentinels; `+
 				"the parameter password and --password-file are for Redis)", err))
@@ -59,9 +60,17 @@ func (r *redisServer) discover() *Store {
 	}}
 }
 
+// connectLimit is longer behind Sentinel. go-redis first waits for all Sentinels, so a frozen one uses up a whole dial.
+func (r *redisServer) connectLimit() time.Duration {
+	if r.address.Query.Has("master_name") {
+		return 3 * ConnectWithin
+	}
+	return ConnectWithin
+}
+
 // serverMode uses HELLO, which no ACL can deny. The mode is empty for a proxy without that command.
-func serverMode(node *redis.Client) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), ConnectWithin)
+func serverMode(node *redis.Client, limit time.Duration) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	hello := redis.NewMapStringInterfaceCmd(ctx, "hello")
 	err := node.Process(ctx, hello)

@@ -42,7 +42,6 @@ func (a access) open() (guard.Store, error) {
 		o := &redis.FailoverOptions{
 			MasterName: redistest.Watched, SentinelAddrs: a.Addresses, CredentialsProvider: func() (string, string) { return "app", a.password() },
 		}
-		redistest.AsInTheManual(o)
 		return redisstore.New(redis.NewFailoverClient(o), redisstore.Replicas(1))
 	case "PostgreSQL":
 		c, err := pgx.ParseConfig("postgres://app@" + a.Addresses[0] + "/postgres?sslmode=disable")

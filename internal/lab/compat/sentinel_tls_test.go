@@ -35,7 +35,6 @@ func TestTheManualsClientLeavesAFrozenSentinelOverTLS(t *testing.T) {
 	settings := fmt.Sprintf("sentinel monitor main 127.0.0.1 %d 2\ntls-replication yes", primary.Port)
 	sentinels := []*proc.Server{ca.redis(t, "127.0.0.1", settings), ca.redis(t, "127.0.0.1", settings)}
 	o := &redis.FailoverOptions{MasterName: "main", SentinelAddrs: []string{sentinels[0].Addr(), sentinels[1].Addr()}, TLSConfig: config}
-	redistest.AsInTheManual(o)
 	rdb := redis.NewFailoverClient(o)
 	defer rdb.Close()
 	store, err := redisstore.New(rdb)

@@ -63,7 +63,7 @@ func redisServer(t *testing.T, tracers trace.TracerProvider) func() guard.Store 
 func clusterServers(t *testing.T, tracers trace.TracerProvider) func() guard.Store {
 	t.Helper()
 	cluster := redistest.Cluster(t)
-	return func() guard.Store { return tracedRedis(t, tracers, cluster.Client(t, redistest.ClusterAsInTheManual)) }
+	return func() guard.Store { return tracedRedis(t, tracers, cluster.Client(t)) }
 }
 
 func redlockServers(t *testing.T, tracers trace.TracerProvider) func() guard.Store {

@@ -22,11 +22,17 @@ const (
 // commands count on primary too: a REPLCONF a second.
 func Replica(t testing.TB, primary *Server, args ...string) *Server {
 	t.Helper()
+	return startReplica(t, primary, setup{args: args})
+}
+
+func startReplica(t testing.TB, primary *Server, like setup) *Server {
+	t.Helper()
 	of := []string{"--replicaof", "127.0.0.1", strconv.Itoa(primary.Port())}
 	if pass := primary.password(); pass != "" {
 		of = append(of, "--masterauth", pass)
 	}
-	s := Start(t, append(of, args...)...)
+	like.args = append(of, like.args...)
+	s := startAll(t, 1, like)[0]
 	s.await("master_link_status:up", "INFO", "replication")
 	return s
 }

@@ -21,6 +21,12 @@ type setup struct {
 	tls   *tls.Config    // Its clients need this. It is nil for a server without TLS.
 }
 
+// with returns the same setup with further arguments.
+func (like setup) with(args ...string) setup {
+	like.args = slices.Concat(like.args, args)
+	return like
+}
+
 // watchFile is where a Sentinel keeps its configuration and what it has seen.
 const watchFile = "sentinel.conf"
 

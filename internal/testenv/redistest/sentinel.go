@@ -29,10 +29,22 @@ type Watch struct {
 // once all know each other, which takes 2 s.
 func Sentinel(t testing.TB, replicas, downAfter int, args ...string) *Watch {
 	t.Helper()
-	w := &Watch{Servers: []*Server{Start(t, args...)}}
+	return startWatch(t, replicas, downAfter, setup{}, args)
+}
+
+// SentinelTLS is [Sentinel] for servers and Sentinels that accept only TLS. [Watch.Options] trusts their certificate.
+func SentinelTLS(t testing.TB, replicas, downAfter int, args ...string) *Watch {
+	t.Helper()
+	return startWatch(t, replicas, downAfter, withTLS(t), args)
+}
+
+// startWatch gives all processes the common setup, and args only to the servers.
+func startWatch(t testing.TB, replicas, downAfter int, common setup, args []string) *Watch {
+	t.Helper()
+	w := &Watch{Servers: startAll(t, 1, common.with(args...))}
 	primary := w.Servers[0]
 	for range replicas {
-		w.Servers = append(w.Servers, Replica(t, primary, args...))
+		w.Servers = append(w.Servers, startReplica(t, primary, common.with(args...)))
 	}
 	conf := fmt.Sprintf("sentinel monitor %[1]s 127.0.0.1 %[2]d %[3]d\n"+
 		"sentinel down-after-milliseconds %[1]s %[4]d\n"+
@@ -40,7 +52,8 @@ func Sentinel(t testing.TB, replicas, downAfter int, args ...string) *Watch {
 	if pass := primary.password(); pass != "" {
 		conf += fmt.Sprintf("sentinel auth-pass %s %s\n", Watched, pass)
 	}
-	w.Sentinels = startAll(t, sentinels, setup{watch: conf})
+	common.watch = conf
+	w.Sentinels = startAll(t, sentinels, common)
 	for _, s := range w.Sentinels {
 		s.await(fmt.Sprintf("num-other-sentinels\r\n$1\r\n%d", sentinels-1), "SENTINEL", "MASTER", Watched)
 		s.await(fmt.Sprintf("num-slaves\r\n$1\r\n%d", replicas), "SENTINEL", "MASTER", Watched)
@@ -51,7 +64,7 @@ func Sentinel(t testing.TB, replicas, downAfter int, args ...string) *Watch {
 
 // Options returns new client options that find the primary by the Sentinels.
 func (w *Watch) Options() *redis.FailoverOptions {
-	o := &redis.FailoverOptions{MasterName: Watched, Password: w.Servers[0].password()}
+	o := &redis.FailoverOptions{MasterName: Watched, Password: w.Servers[0].password(), TLSConfig: w.Servers[0].setup.tls.Clone()}
 	for _, s := range w.Sentinels {
 		o.SentinelAddrs = append(o.SentinelAddrs, s.Addr())
 	}

@@ -2,6 +2,7 @@ package redistest
 
 import (
 	"bufio"
+	"crypto/tls"
 	"context"
 	"errors"
 	"fmt"
@@ -106,6 +107,9 @@ func (s *Server) admin(args ...string) (string, error) {
 	conn, err := net.DialTimeout("tcp", s.Addr(), adminLimit)
 	if err != nil {
 		return "", err
+	}
+	if s.setup.tls != nil {
+		conn = tls.Client(conn, s.setup.tls)
 	}
 	defer conn.Close()
 	if err := conn.SetDeadline(time.Now().Add(adminLimit)); err != nil {

@@ -20,6 +20,12 @@ import (
 // StartTLS is [Start] for a server that accepts only TLS. [Server.Options] trusts its certificate.
 func StartTLS(t testing.TB, args ...string) *Server {
 	t.Helper()
+	return startAll(t, 1, withTLS(t).with(args...))[0]
+}
+
+// withTLS returns the setup of servers that share a new certificate, and also use TLS among themselves.
+func withTLS(t testing.TB) setup {
+	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	proc.Check(t, err)
 	template := &x509.Certificate{NotAfter: time.Now().Add(24 * time.Hour), IPAddresses: []net.IP{{127, 0, 0, 1}}}
@@ -38,6 +44,7 @@ func StartTLS(t testing.TB, args ...string) *Server {
 
 	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1", MinVersion: tls.VersionTLS12}
 	config.RootCAs.AppendCertsFromPEM(pair)
-	args = slices.Concat(args, []string{"--tls-cert-file", file, "--tls-key-file", file, "--tls-auth-clients", "no"})
-	return startAll(t, 1, setup{args: args, tls: config})[0]
+	return setup{tls: config, args: []string{
+		"--tls-cert-file", file, "--tls-key-file", file, "--tls-ca-cert-file", file, "--tls-auth-clients", "no", "--tls-replication", "yes",
+	}}
 }

@@ -38,9 +38,7 @@ func startCluster(t testing.TB, s Scenario) (coordinator, []*node) {
 }
 
 func (c *cluster) options() *redis.ClusterOptions {
-	o := &redis.ClusterOptions{Addrs: slices.Clone(c.addrs), Username: user, Password: password}
-	redistest.ClusterAsInTheManual(o)
-	return o
+	return &redis.ClusterOptions{Addrs: slices.Clone(c.addrs), Username: user, Password: password}
 }
 
 func (c *cluster) client() redis.UniversalClient { return redis.NewClusterClient(c.options()) }

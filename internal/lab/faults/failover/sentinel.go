@@ -40,7 +40,6 @@ func (c *sentinel) set(setting string, value int) {
 func (c *sentinel) client() redis.UniversalClient {
 	o := c.watch.Options()
 	o.Username, o.Password = user, password
-	redistest.AsInTheManual(o)
 	return redis.NewFailoverClient(o)
 }
 
