@@ -73,6 +73,7 @@ func TestAHolderOutlastsTroubleWithItsSentinel(t *testing.T) {
 	shortRead := func(o *redis.FailoverOptions) { o.ReadTimeout = 2 * time.Second }
 	shortDial := func(o *redis.FailoverOptions) { o.DialTimeout = 2 * time.Second }
 	oneDial := func(o *redis.FailoverOptions) { o.MaxConcurrentDials = 1 }
+	longIdle := func(o *redis.FailoverOptions) { o.ConnMaxIdleTime = 5 * time.Second } // This stands for the default of 30 minutes.
 	dropped := func(l *redistest.Links, _ *redistest.Proxy) {
 		for _, p := range l.All() {
 			p.Forget()
@@ -93,6 +94,7 @@ func TestAHolderOutlastsTroubleWithItsSentinel(t *testing.T) {
 		"defaults, off after a reset":    {untuned, offAfterReset, 5 * time.Second},
 		"defaults, frozen":               {untuned, frozen, 5 * time.Second},
 		"defaults, frozen after a reset": {untuned, frozenAfterReset, 5 * time.Second},
+		"long idle, frozen":              {longIdle, frozen, 5 * time.Second},
 		"short ReadTimeout, frozen":      {shortRead, frozen, 5 * time.Second},
 		"short DialTimeout, frozen":      {shortDial, frozen, 5 * time.Second},
 		"one dial at a time, frozen":     {oneDial, frozen, 5 * time.Second},
