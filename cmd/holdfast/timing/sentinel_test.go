@@ -57,11 +57,17 @@ func TestACommandOutlastsDroppedConnectionsToItsSentinel(t *testing.T) {
 
 func TestACommandOutlastsAFrozenSentinel(t *testing.T) {
 	t.Parallel()
-	w := redistest.Sentinel(t, 1, 60_000)
-	outlasts(t, sentinelURL(w.Sentinels[0].Addr()), w.Servers[0], func() {
-		w.FreezeSentinelInUse(t)
-		require.NoError(t, w.Servers[0].Client(t).ClientKillByFilter(t.Context(), "TYPE", "normal").Err())
-	})
+	// The parameter stands for a child that runs longer than the default of 30 minutes.
+	for name, parameters := range map[string]string{"with an idle connection to it": "", "without one": "&conn_max_idle_time=5s"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := redistest.Sentinel(t, 1, 60_000)
+			outlasts(t, sentinelURL(w.Sentinels[0].Addr())+parameters, w.Servers[0], func() {
+				w.FreezeSentinelInUse(t)
+				require.NoError(t, w.Servers[0].Client(t).ClientKillByFilter(t.Context(), "TYPE", "normal").Err())
+			})
+		})
+	}
 }
 
 func TestACommandOutlastsAFreezeOfThePrimaryAndItsSentinel(t *testing.T) {
