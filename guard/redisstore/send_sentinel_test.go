@@ -2,9 +2,11 @@ package redisstore_test
 
 import (
 	"context"
+	"net"
 	"runtime/pprof"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -90,6 +92,36 @@ func TestTheProgramsOwnDialsDoNotDiscardTheNewSentinel(t *testing.T) {
 	assert.EqualValues(t, 2, c.Choices())
 }
 
+func TestTheProgramLearnsOfSilentSentinelsAfterOneRoundOfDials(t *testing.T) {
+	t.Parallel()
+	c := newWatchedClient(t, redistest.Sentinel(t, 1, 60_000), func(o *redis.FailoverOptions) {
+		o.DialTimeout, o.DialerRetries = 200*time.Millisecond, 1
+	})
+	for _, p := range c.Sentinels {
+		p.Stall()
+	}
+	var dials dialCounter
+	c.rdb.AddHook(&dials)
+	require.Error(t, c.rdb.Ping(t.Context()).Err())
+	assert.EqualValues(t, 1, dials.Load())
+}
+
+// dialCounter is a hook.
+type dialCounter struct{ atomic.Int32 }
+
+func (*dialCounter) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+
+func (*dialCounter) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (c *dialCounter) DialHook(next redis.DialHook) redis.DialHook {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c.Add(1)
+		return next(ctx, network, addr)
+	}
+}
+
 // On go-redis 9.22 such a handshake has no limit, and keeps its slot of the pool.
 func TestADialToAFrozenPrimaryWithTLSEnds(t *testing.T) {
 	t.Parallel()
@@ -130,7 +162,8 @@ func TestAFailoverClusterClientLeavesOnlyASilentSentinel(t *testing.T) {
 			w.Servers[0].Freeze()
 			_, err := store.Acquire(t.Context(), request("x")) // It fails after the ReadTimeout, so after the Sentinel's limit.
 			require.Error(t, err)
-			eventually(t, "the choice of a Sentinel", func() bool { return links.Choices() >= tc.choices })
+			chosen := func() bool { return links.Choices() >= tc.choices }
+			require.Eventually(t, chosen, 8*time.Second, 10*time.Millisecond, "go-redis alone takes 10 s more")
 			assert.Equal(t, tc.choices, links.Choices())
 		})
 	}

@@ -5,6 +5,7 @@ package timing_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -56,14 +57,21 @@ func tuned(o *redis.FailoverOptions) {
 	o.ReadTimeout, o.DialTimeout, o.MaxConcurrentDials = 2*time.Second, 2*time.Second, 1
 }
 
-// keepReading makes the program read five keys a second with rdb, for the rest of the test.
+// longIdle stands for a process that has not asked its Sentinel for 30 minutes, and so has no connection to it.
+func longIdle(o *redis.FailoverOptions) { o.ConnMaxIdleTime = 5 * time.Second }
+
+// keepReading makes the program read eight keys at once with rdb, and then five a second for the rest of the test.
 func keepReading(t *testing.T, rdb redis.UniversalClient) {
 	t.Helper()
 	var reads sync.WaitGroup
 	t.Cleanup(reads.Wait)
+	read := func() { _ = rdb.Get(t.Context(), "page").Err() } // It only has to use the pool.
+	for range 8 {
+		reads.Go(read)
+	}
 	reads.Go(func() {
 		for tick := time.Tick(200 * time.Millisecond); t.Context().Err() == nil; <-tick {
-			reads.Go(func() { _ = rdb.Get(t.Context(), "page").Err() }) // It only has to use the pool.
+			reads.Go(read)
 		}
 	})
 }
@@ -73,7 +81,6 @@ func TestAHolderOutlastsTroubleWithItsSentinel(t *testing.T) {
 	shortRead := func(o *redis.FailoverOptions) { o.ReadTimeout = 2 * time.Second }
 	shortDial := func(o *redis.FailoverOptions) { o.DialTimeout = 2 * time.Second }
 	oneDial := func(o *redis.FailoverOptions) { o.MaxConcurrentDials = 1 }
-	longIdle := func(o *redis.FailoverOptions) { o.ConnMaxIdleTime = 5 * time.Second } // This stands for the default of 30 minutes.
 	dropped := func(l *redistest.Links, _ *redistest.Proxy) {
 		for _, p := range l.All() {
 			p.Forget()
@@ -118,20 +125,44 @@ func TestAHolderOutlastsTroubleWithItsSentinel(t *testing.T) {
 	}
 }
 
+// go-redis begins this search itself, and the frozen Sentinel makes it outlast the dials that wait for it.
+func TestABusyHolderOutlastsACrashedAndAFrozenSentinel(t *testing.T) {
+	w := redistest.Sentinel(t, 1, 60_000)
+	for process := range 6 { // The order of the dials varies.
+		t.Run(fmt.Sprint(process), func(t *testing.T) {
+			t.Parallel()
+			links := w.Links(t)
+			rdb := links.Client(t, w.Options())
+			left := leftAfter(t, newGuard(t, rdb), false, func() {
+				inUse := slices.Index(links.Sentinels, links.FirstChoice(t))
+				links.Sentinels[(inUse+1)%len(links.Sentinels)].Stall()
+				links.Sentinels[inUse].Refuse()
+				links.Sentinels[inUse].Reset()
+				links.Primary.Reset()
+				keepReading(t, rdb)
+			})
+			assert.Greater(t, left, 5*time.Second)
+			assert.EqualValues(t, 2, links.Choices())
+		})
+	}
+}
+
 func TestAHolderOutlastsAFreezeOfThePrimaryAndItsSentinel(t *testing.T) {
 	plain := func(o *redis.FailoverOptions) redis.UniversalClient { return redis.NewFailoverClient(o) }
 	routing := func(o *redis.FailoverOptions) redis.UniversalClient { return redis.NewFailoverClusterClient(o) }
+	routingLongIdle := func(o *redis.FailoverOptions) redis.UniversalClient { longIdle(o); return routing(o) }
 	withOptions := func(o *redis.FailoverOptions) redis.UniversalClient { tuned(o); return plain(o) }
 
 	for name, tc := range map[string]struct {
 		start func(t testing.TB, replicas, downAfter int, args ...string) *redistest.Watch
 		open  func(*redis.FailoverOptions) redis.UniversalClient
 	}{
-		"defaults":                       {redistest.Sentinel, plain},
-		"defaults with TLS":              {redistest.SentinelTLS, plain},
-		"tuned":                          {redistest.Sentinel, withOptions},
-		"FailoverClusterClient":          {redistest.Sentinel, routing},
-		"FailoverClusterClient with TLS": {redistest.SentinelTLS, routing},
+		"defaults":                               {redistest.Sentinel, plain},
+		"defaults with TLS":                      {redistest.SentinelTLS, plain},
+		"tuned":                                  {redistest.Sentinel, withOptions},
+		"FailoverClusterClient":                  {redistest.Sentinel, routing},
+		"FailoverClusterClient with TLS":         {redistest.SentinelTLS, routing},
+		"FailoverClusterClient that has to dial": {redistest.SentinelTLS, routingLongIdle},
 	} {
 		for _, busy := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, busy %v", name, busy), func(t *testing.T) {

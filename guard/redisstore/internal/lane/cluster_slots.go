@@ -17,8 +17,13 @@ import (
 //
 // Source: clusterStateHolder in https://github.com/redis/go-redis/blob/v9.22.0/osscluster.go
 
-// reloadEvery is short beside a failover, and spares the other nodes a reload for each failed request.
-const reloadEvery = time.Second
+const (
+	reloadEvery = time.Second // This is short beside a failover, and spares the other nodes a reload for each failed request.
+
+	// askSourceEvery keeps a map from a Sentinel younger than a minute. go-redis would then begin a reload of its own, which
+	// nobody can end while it dials a lost Sentinel. From version 9.24 on, all other reloads would wait for that one.
+	askSourceEvery = 30 * time.Second
+)
 
 // slotMap reloads the map of one Cluster client.
 type slotMap struct {
@@ -41,12 +46,22 @@ func slotMapOf(cluster *redis.ClusterClient) *slotMap {
 	return m
 }
 
-// refresh begins a reload, unless one has begun within reloadEvery. It does not wait for that one, which may be asking the
+// noteOutcome is called after each request.
+func (m *slotMap) noteOutcome(cluster *redis.ClusterClient, mayNeedAnotherNode bool) {
+	switch {
+	case mayNeedAnotherNode:
+		m.refresh(cluster, reloadEvery)
+	case cluster.Options().ClusterSlots != nil:
+		m.refresh(cluster, askSourceEvery)
+	}
+}
+
+// refresh begins a reload, unless one has begun within maxAge. It does not wait for that one, which may be asking the
 // silent node.
-func (m *slotMap) refresh(cluster *redis.ClusterClient) {
+func (m *slotMap) refresh(cluster *redis.ClusterClient, maxAge time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Since(m.reloaded) < reloadEvery {
+	if time.Since(m.reloaded) < maxAge {
 		return
 	}
 	m.reloaded = time.Now()
@@ -66,7 +81,7 @@ func (m *slotMap) reloadFromNodes(cluster *redis.ClusterClient) {
 }
 
 // reloadFromSource is for a client that gets its map from a function. That of [redis.NewFailoverClusterClient] asks a
-// Sentinel, and stays with a silent one for 40 s. A function of the program merely sees a call whose context has ended.
+// Sentinel, and stays with a silent one for 40 s. A slow function of the program merely gets two more calls.
 func (m *slotMap) reloadFromSource(cluster *redis.ClusterClient) {
 	defer storekit.Recover(Panicked, new(error))
 	if m.asksSource.Swap(true) { // A second call could discard the Sentinel that the first has just found.
@@ -76,12 +91,14 @@ func (m *slotMap) reloadFromSource(cluster *redis.ClusterClient) {
 
 	o := cluster.Options()
 	timeouts := &redis.Options{DialTimeout: o.DialTimeout, ReadTimeout: o.ReadTimeout}
-	leave := time.AfterFunc(lookupLimit(timeouts), func() { // The reload then goes on to another Sentinel.
-		defer storekit.Recover(Panicked, new(error))
-		_, _ = o.ClusterSlots(newLeavingContext(timeouts)) // It is meant to fail.
-	})
-	defer leave.Stop()
-	reloadSlots(untraced.Background, cluster) // go-redis would discard the new Sentinel if a deadline passed during its search.
+	ctx, cancel := context.WithTimeout(untraced.Background, lookupLimit(timeouts))
+	defer cancel()
+	_ = storekit.Await(ctx, func() error { reloadSlots(ctx, cluster); return nil }) // ctx tells whether it was in time.
+	if ctx.Err() == nil {
+		return
+	}
+	_, _ = o.ClusterSlots(newLeavingContext(timeouts)) // It is meant to fail.
+	reloadSlots(untraced.Background, cluster)          // The search for a Sentinel may take longer than any request.
 }
 
 // reloadSlots uses ForEachMaster, which loads the map first. Unlike ReloadState, it does so on the goroutine of its caller.

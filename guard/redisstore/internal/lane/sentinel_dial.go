@@ -1,10 +1,9 @@
 package lane
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"net"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -24,14 +23,16 @@ import (
 
 // sentinelHook sees the dials of the client's pools, so those of the program too.
 type sentinelHook struct {
-	searchUntil atomic.Pointer[time.Time] // A store may be searching for another Sentinel until then.
+	searchLimit time.Duration             // A search for a Sentinel waits for a dial and a login of each.
+	searchUntil atomic.Pointer[time.Time] // A search may be under way until then.
 }
 
 var sentinelHooks perClient[redis.Client, *sentinelHook]
 
 // sentinelHookOf adds the hook to c, unless c has it.
 func sentinelHookOf(c *redis.Client) *sentinelHook {
-	h, isNew := sentinelHooks.loadOrStore(c, new(sentinelHook))
+	o := c.Options()
+	h, isNew := sentinelHooks.loadOrStore(c, &sentinelHook{searchLimit: o.DialTimeout + max(o.ReadTimeout, minLookup)})
 	if isNew {
 		c.AddHook(h)
 	}
@@ -44,29 +45,25 @@ func (*sentinelHook) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.P
 	return next
 }
 
-// DialHook returns when the context of a dial ends, but hides that end from go-redis until a search is over.
+// DialHook abandons a dial that outlasts its context by minLookup. Most end sooner, and so keep their own error.
 func (h *sentinelHook) DialHook(next redis.DialHook) redis.DialHook {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		if own, is := ctx.Value(dialContextKey{}).(dialContext); is { // The hooks of the program may have wrapped it.
 			return own.await(func() (net.Conn, error) { return next(ctx, network, addr) })
 		}
-		return dialUntil(ctx, func() (net.Conn, error) {
-			patient, end := context.WithCancel(context.WithoutCancel(ctx))
-			defer end()
-			stop := context.AfterFunc(ctx, func() {
-				_ = sleep(patient, time.Until(h.afterSearch(time.Now()))) // It ends early if the dial does.
-				end()
-			})
-			defer stop()
-			return next(patientContext{patient, h, ctx.Deadline}, network, addr)
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		return dialUntil(ctx, minLookup, func() (net.Conn, error) {
+			patient, done := h.newPatientContext(ctx)
+			defer done()
+			return next(patient, network, addr)
 		})
 	}
 }
 
-// expectSearch is called before the client leaves its Sentinel. A search waits for a dial and a login of each Sentinel.
-func (h *sentinelHook) expectSearch(o *redis.Options) {
-	h.searchUntil.Store(new(time.Now().Add(o.DialTimeout + max(o.ReadTimeout, minLookup))))
-}
+// noteSearch is called when a store begins a search, and when a dial has to wait for one that go-redis has begun.
+func (h *sentinelHook) noteSearch() { h.searchUntil.Store(new(time.Now().Add(h.searchLimit))) }
 
 // afterSearch returns t, or the end of the search if that is later.
 func (h *sentinelHook) afterSearch(t time.Time) time.Time {
@@ -77,26 +74,60 @@ func (h *sentinelHook) afterSearch(t time.Time) time.Time {
 	return t
 }
 
-// patientContext has the deadline of a dial, unless a search ends later. With ContextTimeoutEnabled, that deadline is
-// what ends the reads from a frozen Sentinel.
+// patientContext ends with the context of a dial, unless a search ends later. It must not be patient otherwise, or
+// go-redis would ask a silent Sentinel a second time, and block all other dials meanwhile.
 type patientContext struct {
 	context.Context //nolint:containedctx // This type is a context.
 
+	original context.Context //nolint:containedctx // It has the deadline and the error.
 	hook     *sentinelHook
-	original func() (deadline time.Time, ok bool)
+	queued   *time.Timer // It fires unless go-redis consults the context soon, as it does once no search is in the way.
 }
 
-// Deadline implements [context.Context].
+func (h *sentinelHook) newPatientContext(original context.Context) (_ patientContext, done func()) {
+	ctx, end := context.WithCancel(context.WithoutCancel(original))
+	stop := context.AfterFunc(original, func() {
+		_ = sleep(ctx, time.Until(h.afterSearch(time.Now()))) // It ends early if the dial does.
+		end()
+	})
+	queued := time.AfterFunc(queuedAfter, h.noteSearch)
+	return patientContext{ctx, original, h, queued}, func() {
+		queued.Stop()
+		stop()
+		end()
+	}
+}
+
+// Deadline implements [context.Context]. With ContextTimeoutEnabled, it is what ends the reads from a frozen Sentinel.
 func (c patientContext) Deadline() (time.Time, bool) {
-	deadline, has := c.original()
+	deadline, has := c.original.Deadline()
 	if !has {
 		return time.Time{}, false
 	}
 	return c.hook.afterSearch(deadline), true
 }
 
-// dialUntil returns when ctx ends at the latest, and closes a connection that comes later.
-func dialUntil(ctx context.Context, dial func() (net.Conn, error)) (net.Conn, error) {
+// Done implements [context.Context].
+func (c patientContext) Done() <-chan struct{} {
+	c.queued.Stop()
+	return c.Context.Done()
+}
+
+// Err implements [context.Context].
+func (c patientContext) Err() error {
+	if c.Context.Err() == nil {
+		return nil
+	}
+	return cmp.Or(c.original.Err(), context.Canceled)
+}
+
+// dialUntil waits for dial until overrun has passed since the end of ctx. It closes a connection that comes later.
+func dialUntil(ctx context.Context, overrun time.Duration, dial func() (net.Conn, error)) (net.Conn, error) {
+	waiting, abandon := context.WithCancel(untraced.Background)
+	defer abandon()
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(overrun, abandon) })
+	defer stop()
+
 	type result struct {
 		conn net.Conn
 		err  error
@@ -110,7 +141,7 @@ func dialUntil(ctx context.Context, dial func() (net.Conn, error)) (net.Conn, er
 		})
 		select {
 		case done <- r:
-		case <-ctx.Done():
+		case <-waiting.Done():
 			if r.err == nil {
 				_ = r.conn.Close() // It was never used.
 			}
@@ -119,69 +150,17 @@ func dialUntil(ctx context.Context, dial func() (net.Conn, error)) (net.Conn, er
 	select {
 	case r := <-done:
 		return r.conn, r.err
-	case <-ctx.Done():
-		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: silentDialError{ctx.Err()}}
+	case <-waiting.Done():
+		return nil, silentDialError{ctx.Err()}
 	}
 }
 
-// silentDialError says what a dial has waited for. It keeps the method Timeout of the context's error, which package net looks for.
+// silentDialError is the error of an abandoned dial. It is no [net.OpError], after which go-redis would repeat the
+// program's command, and take four times as long to report an outage of all Sentinels.
 type silentDialError struct{ cause error }
 
 func (e silentDialError) Error() string {
-	return fmt.Sprintf("no answer from the Sentinel or its primary: %v", e.cause)
+	return "redisstore: a dial got no answer from the Sentinels or their primary: " + e.cause.Error()
 }
+
 func (e silentDialError) Unwrap() error { return e.cause }
-func (e silentDialError) Timeout() bool { return IsTimeout(e.cause) }
-
-// dialContext is for the store's own dials. It lasts for the DialTimeout from when go-redis first consults it. Until then
-// the dial may be waiting for another one that replaces the Sentinel, and must not run out of time.
-type dialContext struct {
-	context.Context //nolint:containedctx // This type is a context.
-
-	start   func() (deadline time.Time)
-	overrun time.Duration // A read that begins just before the end takes at most this much longer.
-}
-
-type dialContextKey struct{}
-
-// newDialContext returns a context that calls onStart at its first use. onStart gets a function that ends it sooner.
-func newDialContext(o *redis.Options, onStart func(end context.CancelCauseFunc)) dialContext {
-	ctx, end := context.WithCancelCause(untraced.Background)
-	limit := max(o.DialTimeout, 2*minLookup)
-	start := sync.OnceValue(func() time.Time {
-		time.AfterFunc(limit, func() { end(context.DeadlineExceeded) })
-		onStart(end)
-		return time.Now().Add(limit)
-	})
-	return dialContext{Context: ctx, start: start, overrun: max(o.ReadTimeout, 0) + minLookup}
-}
-
-// await returns the result of a dial with c, whose error tells a silent Sentinel from a silent primary. A dial that
-// outlasts the overrun is hanging in a TLS handshake, and is abandoned.
-func (c dialContext) await(dial func() (net.Conn, error)) (net.Conn, error) {
-	limit, abandon := context.WithCancel(untraced.Background)
-	defer abandon()
-	stop := context.AfterFunc(c.Context, func() { time.AfterFunc(c.overrun, abandon) })
-	defer stop()
-	return dialUntil(limit, dial)
-}
-
-// Deadline implements [context.Context].
-func (c dialContext) Deadline() (time.Time, bool) { return c.start(), true }
-
-// Done implements [context.Context].
-func (c dialContext) Done() <-chan struct{} {
-	c.start()
-	return c.Context.Done()
-}
-
-// Err returns the cause of the end, unlike that of an ordinary context.
-func (c dialContext) Err() error { return context.Cause(c.Context) }
-
-// Value implements [context.Context].
-func (c dialContext) Value(key any) any {
-	if key == (dialContextKey{}) {
-		return c
-	}
-	return c.Context.Value(key)
-}

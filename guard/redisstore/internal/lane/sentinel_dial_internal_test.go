@@ -15,6 +15,8 @@ import (
 
 var defaultTimeouts = &redis.Options{DialTimeout: 5 * time.Second, ReadTimeout: 5 * time.Second}
 
+func defaultHook() *sentinelHook { return &sentinelHook{searchLimit: 10 * time.Second} }
+
 // handshake ignores its context, and yields conn after a minute.
 func handshake(conn net.Conn) redis.DialHook {
 	return func(context.Context, string, string) (net.Conn, error) {
@@ -23,13 +25,14 @@ func handshake(conn net.Conn) redis.DialHook {
 	}
 }
 
-func TestADialEndsWithItsContextAndALateConnectionIsClosed(t *testing.T) {
+func TestADialEndsSoonAfterItsContextAndALateConnectionIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		client, server := net.Pipe()
-		_, err := new(sentinelHook).DialHook(handshake(client))(in(t, 5*time.Second), "tcp", sentinelAddr)
-		assert.Equal(t, 5*time.Second, time.Since(began))
-		require.EqualError(t, err, "dial tcp: no answer from the Sentinel or its primary: context deadline exceeded")
+		_, err := defaultHook().DialHook(handshake(client))(in(t, 5*time.Second), "tcp", sentinelAddr)
+		assert.Equal(t, 6*time.Second, time.Since(began))
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		assert.NotErrorAs(t, err, new(*net.OpError), "go-redis would repeat the command")
 		assert.True(t, NeverSent(err))
 		assert.True(t, IsTimeout(err))
 
@@ -38,26 +41,45 @@ func TestADialEndsWithItsContextAndALateConnectionIsClosed(t *testing.T) {
 	})
 }
 
-func TestGoRedisSeesTheEndOfADialOnlyAfterASearch(t *testing.T) {
-	for searches, want := range map[bool]time.Duration{false: 2 * time.Second, true: 11 * time.Second} {
-		synctest.Test(t, func(t *testing.T) {
-			h, began := new(sentinelHook), time.Now()
-			if searches {
-				time.AfterFunc(time.Second, func() { h.expectSearch(defaultTimeouts) })
-			}
-			seen := make(chan time.Time, 1)
-			dial := h.DialHook(func(ctx context.Context, _, _ string) (net.Conn, error) {
-				<-ctx.Done()
-				deadline, _ := ctx.Deadline()
-				seen <- deadline
-				return nil, ctx.Err()
-			})
+func TestADialThatFailsAtItsDeadlineKeepsItsError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dial := defaultHook().DialHook(func(ctx context.Context, _, _ string) (net.Conn, error) {
+			<-ctx.Done()
+			time.Sleep(ms)
+			return nil, ctx.Err()
+		})
+		_, err := dial(in(t, 5*time.Second), "tcp", sentinelAddr)
+		assert.Equal(t, context.DeadlineExceeded, err)
+	})
+}
 
-			_, err := dial(in(t, 2*time.Second), "tcp", sentinelAddr)
-			require.Error(t, err)
-			assert.Equal(t, 2*time.Second, time.Since(began), "the caller does not wait for the search")
-			assert.Equal(t, began.Add(want), <-seen)
-			assert.Equal(t, want, time.Since(began))
+func TestGoRedisSeesTheEndOfADialOnlyAfterASearch(t *testing.T) {
+	const s = time.Second
+	anotherDial := func(waits time.Duration) func(*testing.T, *sentinelHook) {
+		return func(t *testing.T, h *sentinelHook) {
+			t.Helper()
+			_, _ = h.DialHook(dialerAfter(waits, s, new(error)))(t.Context(), "tcp", sentinelAddr) // Only its wait matters.
+		}
+	}
+	for name, tc := range map[string]struct {
+		meanwhile func(*testing.T, *sentinelHook)
+		ends      time.Duration
+	}{
+		"another dial goes ahead":  {anotherDial(0), 3 * s},
+		"another dial has to wait": {anotherDial(s), 10*s + queuedAfter},
+		"a store begins a search":  {func(_ *testing.T, h *sentinelHook) { h.noteSearch() }, 10 * s},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h, began := defaultHook(), time.Now()
+			ctx, done := h.newPatientContext(in(t, 3*s))
+			defer done()
+			ended := ctx.Done()
+			tc.meanwhile(t, h)
+
+			deadline, _ := ctx.Deadline()
+			assert.Equal(t, began.Add(tc.ends), deadline, name)
+			<-ended
+			assert.Equal(t, tc.ends, time.Since(began), name)
 		})
 	}
 }
@@ -65,7 +87,7 @@ func TestGoRedisSeesTheEndOfADialOnlyAfterASearch(t *testing.T) {
 // The store has to know whether the search has found a Sentinel.
 func TestTheStoresOwnDialWaitsForTheResultOfASearch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		search := new(sentinelHook).DialHook(func(ctx context.Context, _, _ string) (net.Conn, error) {
+		search := defaultHook().DialHook(func(ctx context.Context, _, _ string) (net.Conn, error) {
 			<-ctx.Done()
 			time.Sleep(defaultTimeouts.ReadTimeout)
 			return nil, io.EOF
