@@ -20,7 +20,7 @@
 // generates name no host, so use ?ssl-mode=VERIFY_CA for them. The certificate of a Sentinel or a Cluster node must name
 // either the host in the URL, or the address that Redis reports for that node.
 //
-// Connecting may take 5 s before a shorter --wait begins. The verbs that list or check wait up to 15 s for Sentinels.
+// Connecting may take 5 s before a shorter --wait begins. A frozen Sentinel delays each verb by 5 s.
 // With --no-wait, one connection to an SQL store that the network has silently dropped gives the exit code 69.
 // Certificates are read only once, and so is the password of the Sentinels if the URL has client_name.
 //

@@ -142,7 +142,7 @@ func TestABusyHolderOutlastsACrashedAndAFrozenSentinel(t *testing.T) {
 				keepReading(t, rdb)
 			})
 			assert.Greater(t, left, 5*time.Second)
-			assert.EqualValues(t, 2, links.Choices())
+			assert.LessOrEqual(t, links.Choices(), int64(3), "only the store's own check may expire in the queue, and cost a search")
 		})
 	}
 }
