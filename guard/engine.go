@@ -78,6 +78,7 @@ type grant struct {
 
 const (
 	tryLimit       = time.Second      // A call that does not wait is answered within this time.
+	delayLimit     = 5 * time.Second  // It replaces tryLimit while the store answers that it delays its grants.
 	outageLimit    = 30 * time.Second // An unreachable store gets this long, unless the caller has set a limit.
 	requestTimeout = health.MaxLimit  // A request without an answer is repeated after this time.
 )

@@ -23,6 +23,7 @@ type demand struct {
 	// Guard.mu protects these. They no longer change once the call works or is refused.
 	wait     time.Duration // The call waits this long for a holder to leave: -1 is no limit, and 0 is not at all.
 	atOnce   bool          // Its ErrHeld counts as a refusal and not as a timeout, see [queue.join] and [demand.waitForKeeper].
+	delayed  bool          // It does not wait for a holder, and the store has answered that it delays its grants.
 	attempts int32         // This many requests were sent for the call.
 }
 
@@ -94,8 +95,14 @@ func (d *demand) attemptTimeout() time.Duration {
 // givesUpAfter reports whether d goes without the lease after a refusal or an outage.
 func (d *demand) givesUpAfter(answer error) bool {
 	waitsForStore := d.plan.outage > 0 && !errors.Is(answer, ErrHeld)
-	waits := d.wait != 0 || waitsForStore
+	waits := d.wait != 0 || waitsForStore || isDelay(answer)
 	return !waits || d.settledBy(answer)
+}
+
+// isDelay reports whether the store has answered that it will grant again in a moment, see [Store].
+func isDelay(answer error) bool {
+	var failure interface{ Delayed() bool }
+	return errors.Is(answer, ErrUnavailable) && errors.As(answer, &failure) && failure.Delayed()
 }
 
 // settledBy reports whether answer shows a cool-down that is all that the caller needs.

@@ -189,10 +189,16 @@ func (q *queue) needsPosition() bool {
 	return notifies && q.first().queues() && !q.first().wants(q.acquisition.request)
 }
 
-// polls reports whether only another request can show that the obstacle is gone.
-func (q *queue) polls() bool {
-	return q.acquisition != nil && q.acquisition.answer != nil && q.obstacle != heldNotifying
+// storeAnswer returns the last refusal or outage since the last grant, or nil.
+func (q *queue) storeAnswer() error {
+	if q.acquisition == nil {
+		return nil
+	}
+	return q.acquisition.answer
 }
+
+// polls reports whether only another request can show that the obstacle is gone.
+func (q *queue) polls() bool { return q.storeAnswer() != nil && q.obstacle != heldNotifying }
 
 // bookShared books a request that others can share, early enough for its answer to reach w.
 func (q *queue) bookShared(w *waiter) {

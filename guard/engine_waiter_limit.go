@@ -8,6 +8,9 @@ import "time"
 // waitLimit returns when w gives up whatever its schedule says, or zero if it has no such limit. The caller's own
 // wait limit comes first. Without one, a call waits for outageLimit in an outage, unless it has a deadline or WaitBy.
 func (w *waiter) waitLimit() time.Time {
+	if w.delayed {
+		return w.began.Add(max(w.storeTimeout(), delayLimit))
+	}
 	if w.wait >= 0 {
 		return w.began.Add(w.storeTimeout())
 	}
