@@ -19,6 +19,32 @@ func (s *Store) Acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 		return guard.Lease{}, err
 	}
 	s.pinTrace(&r)
+	l, err := s.acquireIfFit(ctx, r)
+	if err != nil && s.late.Has(r.Owner) {
+		err = storekit.MaybeGranted(err)
+	}
+	return l, err
+}
+
+// acquireIfFit does not send the request to a server that is known to be unfit. Otherwise it judges the server after the
+// grant, which may have come from a new one.
+func (s *Store) acquireIfFit(ctx context.Context, r guard.Request) (guard.Lease, error) {
+	if err := s.checkBeforeGrant(ctx, &r); err != nil {
+		return guard.Lease{}, storekit.NeverSent(err)
+	}
+	l, err := s.acquireOrKeep(ctx, r)
+	if err != nil {
+		return guard.Lease{}, err
+	}
+	if err := s.checkAfterGrant(ctx, &r, l.Since); err != nil {
+		s.remember(&r, result{unknown: true}) // The Guard has to repeat the request or release the grant.
+		s.wakes.drop(ring + r.Owner)
+		return guard.Lease{}, err
+	}
+	return l, nil
+}
+
+func (s *Store) acquireOrKeep(ctx context.Context, r guard.Request) (guard.Lease, error) {
 	if r.Keep && r.Places == 0 && !s.late.Has(r.Owner) { // else the lease may be there already, without the channel
 		if sub := s.wakes.subscribe(r.Name); sub != nil && s.wakes.hears(sub) {
 			return s.acquireToKeep(ctx, r, sub)
@@ -43,16 +69,11 @@ func (s *Store) acquireToKeep(ctx context.Context, r guard.Request, sub *subscri
 	return l, nil
 }
 
-func (s *Store) acquire(ctx context.Context, r guard.Request) (l guard.Lease, err error) {
+func (s *Store) acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
 	if grace := s.graceSeconds(r); grace > 0 {
-		l, err = s.acquireAfterGrace(ctx, r, grace)
-	} else {
-		l, err = s.take(ctx, r, 0)
+		return s.acquireAfterGrace(ctx, r, grace)
 	}
-	if err != nil && s.late.Has(r.Owner) {
-		err = storekit.MaybeGranted(err)
-	}
-	return l, err
+	return s.take(ctx, r, 0)
 }
 
 // take asks for a lease, which the scripts grant only if the server has been up for grace seconds.
@@ -80,7 +101,7 @@ func (s *Store) undoHalfDone(ctx context.Context, r guard.Request, res result, e
 		return
 	}
 	waitDenied := s.replicas > 0 && res.unknown && isPermanent(err)
-	scriptGoesOn := r.Places > 0 || s.replicas > 0 // Other scripts need no further right after their grant.
+	scriptGoesOn := r.Places > 0 || res.wait.Asked > 0 // Other scripts need no further right after their grant.
 	if waitDenied || scriptGoesOn && hasCode(err, scriptRightsCodes) {
 		_ = s.Release(ctx, guard.Lease{Request: r}) // The lease expires otherwise.
 	}

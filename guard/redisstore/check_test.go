@@ -57,7 +57,7 @@ func TestCheckComparesReplicasWithTheOption(t *testing.T) {
 	t.Parallel()
 	primary, _ := replicatedPair(t)
 	rdb := primary.Client(t)
-	assert.Equal(t, []string{"persistence", "replicas"}, warnings(newStore(t, rdb).Diagnose(t.Context())))
+	assert.Equal(t, []string{"persistence", "replicas"}, warnings(newStore(t, rdb, redisstore.Replicas(0)).Diagnose(t.Context())))
 	found := replicated(t, rdb).Diagnose(t.Context())
 	require.NoError(t, found.Err())
 	assert.Equal(t, []string{"persistence"}, warnings(found))
@@ -89,7 +89,7 @@ func TestCheckFailsWithMoreReplicasThanTheOptionCounts(t *testing.T) {
 			require.ErrorIs(t, found.Err(), guard.ErrUnavailable)
 			require.ErrorContains(t, found.Err(), tooMany)
 			assert.Equal(t, "use redisstore.Replicas(2), or a failover can let a second holder in", found[len(found)-1].Advice)
-			require.NoError(t, newStore(t, rdb).Check(t.Context()), "without the option it is a warning")
+			require.NoError(t, newStore(t, rdb, redisstore.Replicas(0)).Check(t.Context()), "without waiting it is a warning")
 		}
 	})
 	t.Run("Cluster", func(t *testing.T) {
@@ -119,7 +119,7 @@ func TestCheck(t *testing.T) {
 	})
 	t.Run("one that evicts", func(t *testing.T) {
 		t.Parallel()
-		rdb := redistest.Start(t, "--maxmemory-policy", "allkeys-lru").Client(t)
+		rdb := redistest.Start(t, "--maxmemory", "1gb", "--maxmemory-policy", "allkeys-lru").Client(t)
 		err := newStore(t, rdb).Check(t.Context())
 		require.ErrorIs(t, err, guard.ErrUnavailable)
 		require.ErrorContains(t, err, "allkeys-lru")

@@ -22,7 +22,7 @@ type access struct {
 
 	acquire, enter, share, renew, stay, release, exit operation
 	save, load, look, force, mirror                   operation
-	wait, info, scan                                  operation
+	wait, barrier, info, scan, memory                 operation
 }
 
 type operation struct {
@@ -34,7 +34,7 @@ type operation struct {
 func (a *access) answered(op *operation, q *lane.Request) {
 	a.login.answered(q)
 	op.answered(q)
-	if q.Confirmed() {
+	if w := q.Wait(); w.Asked > 0 && !w.FellShort() {
 		a.wait.Accepted()
 	}
 }

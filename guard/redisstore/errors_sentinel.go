@@ -21,7 +21,7 @@ func (e *engine) explainServer(ctx context.Context, name string, err error) erro
 		return fmt.Errorf("%w: the server is a Sentinel (or a proxy that lacks this command), %w: %w", guard.ErrUnsupported, advice.RedisSentinel, err)
 	}
 	if strings.Contains(err.Error(), "nknown command") {
-		if info, _ := e.serverInfo(ctx, name); isSentinel(info) {
+		if info, _ := e.serverInfo(ctx, name, "server"); isSentinel(info) {
 			return fmt.Errorf("%w: the server is a Sentinel, %w: %w", guard.ErrUnsupported, advice.RedisSentinel, err)
 		}
 	}

@@ -37,7 +37,7 @@ func (s *Store) acquireAfterGrace(ctx context.Context, r guard.Request, grace in
 
 // upFor returns an error unless the server of a name has been up for that many seconds.
 func (e *engine) upFor(ctx context.Context, name string, seconds int64) error {
-	info, err := e.serverInfo(ctx, name)
+	info, err := e.serverInfo(ctx, name, "server")
 	if err != nil {
 		if final := explain(name, err); isAboutLogin(err) || !isPermanent(final) {
 			return e.judge(ctx, &e.access.info, name, err, final)

@@ -18,8 +18,8 @@ func await[T any](ctx context.Context, f func(context.Context) (T, error)) (T, e
 	return lane.Await(ctx, f)
 }
 
-// serverInfo returns the section "server" of INFO from the node that has a name.
-func (e *engine) serverInfo(ctx context.Context, name string) (string, error) {
+// serverInfo returns the given sections of INFO, or the default ones, from the node that has a name.
+func (e *engine) serverInfo(ctx context.Context, name string, sections ...string) (string, error) {
 	return await(ctx, func(ctx context.Context) (info string, err error) {
 		node := e.rdb
 		if cluster, is := node.(*redis.ClusterClient); is {
@@ -27,7 +27,7 @@ func (e *engine) serverInfo(ctx context.Context, name string) (string, error) {
 				return "", err
 			}
 		}
-		return e.info(ctx, node, "server")
+		return e.info(ctx, node, sections...)
 	})
 }
 

@@ -19,6 +19,9 @@ func (s *Store) CommandTarget() (kind string, urls, flags []string) {
 	case *redis.ClusterClient:
 		address = publicClusterURL(c.Options())
 	}
+	if address != "" && s.allowEviction {
+		address += "?allow_eviction=true"
+	}
 	if address != "" {
 		urls = []string{address}
 	}

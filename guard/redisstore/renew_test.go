@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 	"github.com/holdfast-go/holdfast/internal/testenv/seeded"
 	"github.com/holdfast-go/holdfast/internal/testenv/tier"
@@ -203,8 +204,8 @@ func TestAnEvictedLeaseIsNoticedAtTheNextRenewal(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t, "--maxmemory-policy", "allkeys-random")
 	rdb := s.Client(t)
-	a := newGuard(t, rdb, guard.TTL(1500*time.Millisecond))
-	b := newGuard(t, rdb)
+	a := newGuardOn(t, newStore(t, rdb, redisstore.AllowEviction()), guard.TTL(1500*time.Millisecond))
+	b := newGuardOn(t, newStore(t, rdb, redisstore.AllowEviction()))
 	both, first, second := overlap(t, a, b, func() {
 		setting(t, rdb, "maxmemory", "2mb")
 		for i := 0; value(t, rdb, leaseKey("x")) != ""; i++ {
@@ -214,6 +215,7 @@ func TestAnEvictedLeaseIsNoticedAtTheNextRenewal(t *testing.T) {
 	})
 	assert.Less(t, both, tier.Bound(time.Second))
 	assert.Greater(t, second, first, "tokens still rise: the mark follows the clock")
+	setting(t, rdb, "maxmemory", "1gb")
 	err := newStore(t, rdb).Check(t.Context())
 	require.ErrorContains(t, err, "allkeys-random")
 	// A managed server denies CONFIG.

@@ -23,11 +23,13 @@ const (
 )
 
 // Replicas makes a grant, a renewal, a cool-down and a saved or remembered value count only once n
-// replicas have them, so that a failover cannot lose them. n must be the number of all replicas of
-// the primary, on a Cluster those of one shard. WAIT counts any replica, even one that is never
-// promoted, so with a smaller n the new primary may lack a lock. [Store.Check] fails unless exactly
-// n are connected. Every program that takes the locks needs the option. The default is 0, which
-// waits for no replica.
+// replicas have them, so that a failover cannot lose them. Without the option the store waits for the
+// replicas that the primary has, and gives a missing one up. With the option it gives none up, and
+// Replicas(0) waits for none.
+//
+// Any other n must be the number of all replicas of the primary, on a Cluster those of one shard. WAIT counts any
+// replica, even one that is never promoted, so with a smaller n the new primary may lack a lock. [Store.Check] fails
+// unless exactly n are connected. Every program that takes the locks needs the option.
 //
 // If the replicas do not confirm within the [ReplicaTimeout], the request fails with
 // [guard.ErrUnavailable], and the Guard undoes the grant when it stops asking. So nothing is
@@ -59,14 +61,14 @@ func Replicas(n int) Option {
 		if n < 0 {
 			return fmt.Errorf("%w: %s: want 0 or more", guard.ErrInvalid, advice.Setting("Replicas", n))
 		}
-		e.replicas = n
+		e.replicas, e.findsReplicas = n, false
 		return nil
 	})
 }
 
-// ReplicaTimeout sets how long the [Replicas] have to confirm a request: 1 ms to 5 s in whole
+// ReplicaTimeout sets how long the replicas have to confirm a request: 1 ms to 5 s in whole
 // milliseconds. The default is 300 ms, or half the client's ReadTimeout if that is less. [New]
-// refuses more than half the ReadTimeout, and the option without Replicas.
+// refuses more than half the ReadTimeout, and the option together with Replicas(0).
 //
 // The wait never extends a lease, which counts from before its request. A confirmation that takes
 // more than a third of the TTL can therefore come too late for a holder. A call that does not wait
@@ -81,7 +83,7 @@ func ReplicaTimeout(d time.Duration) Option {
 	})
 }
 
-// awaitReplicas prepares the lanes and scripts for [Replicas].
+// awaitReplicas gives the lanes the time-out of WAIT.
 func (e *engine) awaitReplicas() error {
 	var readTimeout time.Duration
 	switch c := e.rdb.(type) {
@@ -90,7 +92,9 @@ func (e *engine) awaitReplicas() error {
 	case *redis.ClusterClient:
 		readTimeout = c.Options().ReadTimeout
 	default:
-		return fmt.Errorf("%w: Replicas: a %T may send WAIT to another server; use a *redis.Client or a *redis.ClusterClient", guard.ErrInvalid, c)
+		if e.replicas > 0 {
+			return fmt.Errorf("%w: Replicas: a %T may send WAIT to another server; use a *redis.Client or a *redis.ClusterClient", guard.ErrInvalid, c)
+		}
 	}
 	limit := cmp.Or(e.replicaTimeout, defaultReplicaTimeout)
 	if readTimeout > 0 {
@@ -100,25 +104,34 @@ func (e *engine) awaitReplicas() error {
 		}
 		limit = max(min(limit, readTimeout/2), time.Millisecond) // WAIT takes 0 for no limit.
 	}
-	e.lanes.AwaitReplicas(e.replicas, limit)
-	// The other scripts write whenever they grant or renew.
-	confirming := func(s *lane.Script, key string) *lane.Script {
-		return s.Wrap("local function run()\n", "end\n"+strings.ReplaceAll(lua("confirm"), "KEYS[1]", key))
-	}
-	e.writing = map[*lane.Script]*lane.Script{loadScript: confirming(loadScript, "KEYS[2]")} // A reader leaves the lease alone.
-	for _, s := range []*lane.Script{acquireOrQueueScript, releaseAndNotifyScript, saveScript} {
-		e.writing[s] = confirming(s, "KEYS[1]")
-	}
+	e.lanes.AwaitReplicas(e.replicas > 0, limit)
 	return nil
 }
 
-// confirmed returns a request whose answer the replicas have to confirm, if there are any.
-func (e *engine) confirmed(s *lane.Script) *lane.Request {
-	if e.replicas == 0 {
-		return e.lanes.Get(s)
+// writingVariants maps scripts to their variants that end with confirm.lua. The others write whenever they grant or renew.
+var writingVariants = map[*lane.Script]*lane.Script{
+	acquireOrQueueScript:   withConfirm(acquireOrQueueScript, "KEYS[1]"),
+	releaseAndNotifyScript: withConfirm(releaseAndNotifyScript, "KEYS[1]"),
+	saveScript:             withConfirm(saveScript, "KEYS[1]"),
+	barrierScript:          withConfirm(barrierScript, "KEYS[1]"),
+	loadScript:             withConfirm(loadScript, "KEYS[2]"), // A reader leaves the lease alone.
+}
+
+func withConfirm(s *lane.Script, key string) *lane.Script {
+	return s.Wrap("local function run()\n", "end\n"+strings.ReplaceAll(lua("confirm"), "KEYS[1]", key))
+}
+
+// confirmed returns a request for name whose answer the replicas have to confirm, if there are any.
+func (e *engine) confirmed(s *lane.Script, name string) *lane.Request {
+	replicas := e.replicas
+	if e.findsReplicas {
+		replicas = e.serverOf(name).known().replicas.awaited
 	}
-	q := e.lanes.Get(cmp.Or(e.writing[s], s))
-	q.Confirm = true
+	if replicas > 0 {
+		s = cmp.Or(writingVariants[s], s)
+	}
+	q := e.lanes.Get(s)
+	q.Durable, q.Replicas = true, replicas
 	return q
 }
 

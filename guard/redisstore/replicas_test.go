@@ -66,7 +66,7 @@ func TestReplicasConfirmRepeatedRequestsAndReads(t *testing.T) {
 	t.Parallel()
 	primary, replica := replicatedPair(t)
 	ctx, rdb := t.Context(), primary.Client(t)
-	plain, s := newStore(t, rdb), replicated(t, rdb)
+	plain, s := newStore(t, rdb, redisstore.Replicas(0)), replicated(t, rdb)
 	redisstore.AwaitReplicasFor(s, time.Millisecond)
 	setting(t, rdb, "hz", "100")
 	setting(t, rdb, "repl-ping-replica-period", "3600")

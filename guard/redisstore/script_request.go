@@ -35,7 +35,7 @@ func (e *engine) acquireRequest(r guard.Request, grace int64) *lane.Request {
 	if r.Floor != 0 || grace != 0 {
 		s = acquireWithScript
 	}
-	q := e.confirmed(s)
+	q := e.confirmed(s, r.Name)
 	e.putKeys(q, 2, r.Name, r.Owner)
 	q.Put("-", r.Owner, "|")
 	q.PutInt(r.TTL.Milliseconds())
@@ -48,7 +48,7 @@ func (e *engine) acquireRequest(r guard.Request, grace int64) *lane.Request {
 }
 
 func (e *engine) acquireOrQueueRequest(r guard.Request, in entry, grace int64) *lane.Request {
-	q := e.confirmed(acquireOrQueueScript)
+	q := e.confirmed(acquireOrQueueScript, r.Name)
 	q.AnswerSize = cachedSize
 	e.putKeys(q, 5, r.Name, r.Owner)
 	q.Put(r.Owner)
@@ -63,7 +63,7 @@ func (e *engine) acquireOrQueueRequest(r guard.Request, in entry, grace int64) *
 }
 
 func (e *engine) renewRequest(l guard.Lease) *lane.Request {
-	q := e.confirmed(renewScript)
+	q := e.confirmed(renewScript, l.Name)
 	e.putKeys(q, 2, l.Name, l.Owner)
 	q.Put(l.Owner)
 	q.PutInt(l.TTL.Milliseconds())
@@ -74,7 +74,7 @@ func (e *engine) renewRequest(l guard.Lease) *lane.Request {
 }
 
 func (e *engine) renewSharedRequest(l guard.Lease) *lane.Request {
-	q := e.confirmed(renewSharedScript)
+	q := e.confirmed(renewSharedScript, l.Name)
 	e.putKeys(q, 1, l.Name, l.Owner)
 	q.Put(l.Owner, "|", l.Trace, "|", cut(l.Label))
 	q.PutInt(l.TTL.Milliseconds())
@@ -107,11 +107,12 @@ func (e *engine) nativeReleaseRequest(l *guard.Lease, command *lane.Script) *lan
 }
 
 func (e *engine) releaseAndNotifyRequest(l guard.Lease, late bool) *lane.Request {
-	get := e.lanes.Get // If a failover loses a plain release, the lease only lasts until it expires.
+	var q *lane.Request
 	if l.Token != 0 && l.Rest > 0 {
-		get = e.confirmed
+		q = e.confirmed(releaseAndNotifyScript, l.Name)
+	} else { // If a failover loses a plain release, the lease only lasts until it expires.
+		q = e.lanes.Get(releaseAndNotifyScript)
 	}
-	q := get(releaseAndNotifyScript)
 	e.putKeys(q, 5, l.Name, l.Owner)
 	q.Put(l.Owner)
 	q.PutIf(l.Places > 0, l.Trace, "|", cut(l.Label)) // It is part of the member.
@@ -152,7 +153,7 @@ func (e *engine) breakRequest(name string, h seen) *lane.Request {
 }
 
 func (e *engine) saveRequest(l guard.Lease, v guard.Saved) *lane.Request {
-	q := e.confirmed(saveScript)
+	q := e.confirmed(saveScript, l.Name)
 	e.putKeys(q, 1, l.Name, "")
 	q.Put(e.prefix, keyStart, l.Name, savedEnd)
 	q.Put(l.Owner)
@@ -167,7 +168,7 @@ func (e *engine) saveRequest(l guard.Lease, v guard.Saved) *lane.Request {
 
 // loadRequest goes to the server that has the key of name with the given end.
 func (e *engine) loadRequest(name, keyEnd string) *lane.Request {
-	q := e.confirmed(loadScript)
+	q := e.confirmed(loadScript, name)
 	q.AnswerSize = savedSize
 	q.Put(e.prefix, keyStart, name, keyEnd)
 	q.Put(e.prefix, keyStart, name, savedEnd)
@@ -179,6 +180,14 @@ func (e *engine) setTokenRequest(g mirror.Grant) *lane.Request {
 	e.putKeys(q, 1, g.Name, "")
 	q.Put(g.Owner)
 	q.PutInt(int64(g.Token))
+	return q
+}
+
+// barrierRequest asks that many replicas to confirm all that the server of name has written so far.
+func (e *engine) barrierRequest(name string, replicas int) *lane.Request {
+	q := e.lanes.Get(writingVariants[barrierScript])
+	q.Durable, q.Replicas = true, replicas
+	e.putKeys(q, 1, name, "")
 	return q
 }
 

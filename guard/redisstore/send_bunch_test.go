@@ -122,7 +122,7 @@ func TestASentinelClientSharesScriptCallsByDefault(t *testing.T) {
 	t.Parallel()
 	w := redistest.Sentinel(t, 1, 60_000)
 	load(t, w.Servers[0].Client(t))
-	store := newStore(t, w.Client(t))
+	store := newStore(t, w.Client(t), redisstore.Replicas(0)) // A barrier would be counted as a call.
 	together(t, store, 5, func(i int) {
 		_, err := store.Acquire(t.Context(), request(fmt.Sprint("n", i)))
 		assert.NoError(t, err)

@@ -35,7 +35,7 @@ func (q *quorum) Address() string {
 }
 
 // Diagnose implements [guard.Checker]. A minority of unfit nodes is only a warning, unless one
-// evicts keys: that node would vote for a second holder. Nodes that share their keys are an error too.
+// evicts keys: any process that accepts that node's vote can admit a second holder. Nodes that share their keys are an error too.
 func (q *quorum) Diagnose(ctx context.Context) guard.Findings {
 	// Saving and inspecting would wait for a frozen node. They are tested on each node instead.
 	locks := struct{ guard.Store }{q}

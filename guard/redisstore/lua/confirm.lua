@@ -1,4 +1,4 @@
--- Runs another script, and then makes a write that changes nothing. A store with the option Replicas sends it after
+-- Runs another script, and then makes a write that changes nothing. A store that waits for replicas sends it after
 -- that script's text, which has become the function run.
 --
 -- WAIT covers the replication stream only up to the last write of its connection. Without this write it would confirm

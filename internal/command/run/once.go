@@ -35,7 +35,7 @@ recorded, holdfast retries for up to a minute and then exits with 75.
 "holdfast job" also catches up on missed runs and repeats interrupted ones.
 
 All else is as for "holdfast run": the environment, signals, and the exit codes 64, 69,
-79, 124, 126 and 127. It warns of a Redis that may evict keys.
+79, 124, 126 and 127.
 ` + stores.Help
 
 // Once runs "holdfast once" with args and returns the exit code.

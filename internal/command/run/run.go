@@ -243,9 +243,6 @@ func (o options) open(policies ...guard.Option) (guard.Name, func(), error) {
 	if o.wait >= 0 && o.wait < stores.ConnectWithin { // The handshakes of a slow link would use up the wait.
 		store.Connect(g.Name(o.parts...).String())
 	}
-	if o.verb() != "run" {
-		store.WarnOfEviction()
-	}
 	return g.Name(o.parts...), func() {
 		ctx, cancel := context.WithTimeout(context.Background(), closeWithin)
 		defer cancel()

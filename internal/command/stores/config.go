@@ -16,8 +16,10 @@ const Help = `
 The store:
   --store URL   default $HOLDFAST_STORE
       Redis, Valkey  host:port, redis://[user:password@]host[:port][/db], unix:///path,
-                     rediss:// for TLS. With ?replicas=N, the replicas confirm each lock
-                     within &replica_timeout=300ms. N must be the number of all of them.
+                     rediss:// for TLS. The connected replicas confirm each lock.
+                     ?replicas=0 turns that off. ?replicas=N, with the number of all of
+                     them, gives none up, and waits for &replica_timeout=300ms.
+                     ?allow_eviction=true accepts a server that can evict locks.
       Cluster        any one node; ?addr=host:port names more
       Sentinel       redis://host:26379?master_name=NAME[&addr=host:port]
       Redlock        --store once for each of 3, 5, ... servers

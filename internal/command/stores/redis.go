@@ -78,6 +78,9 @@ func takeStoreOptions(q url.Values) (options []redisstore.Option, maxTTL time.Du
 		options = append(options, redisstore.Replicas(n))
 	}
 	if q.Has("replica_timeout") {
+		if !q.Has("replicas") {
+			return nil, 0, errors.New("the parameter replica_timeout needs the parameter replicas")
+		}
 		d, err := cli.ParseDuration(q.Get("replica_timeout"))
 		if err != nil {
 			return nil, 0, fmt.Errorf("the parameter replica_timeout: %w", err)
@@ -90,6 +93,16 @@ func takeStoreOptions(q url.Values) (options []redisstore.Option, maxTTL time.Du
 		}
 		options = append(options, redisstore.RestartGrace(), redisstore.MaxTTL(maxTTL))
 	}
+	if q.Has("allow_eviction") {
+		allow, err := strconv.ParseBool(q.Get("allow_eviction"))
+		if err != nil {
+			return nil, 0, errors.New("the parameter allow_eviction: want true or false")
+		}
+		if allow {
+			options = append(options, redisstore.AllowEviction())
+		}
+	}
+	q.Del("allow_eviction")
 	q.Del("replicas")
 	q.Del("replica_timeout")
 	q.Del("max_ttl")

@@ -88,4 +88,7 @@ func (s *Store) Connect(name string) {
 	if inspector, ok := guard.As[guard.Inspector](s.Locks); ok {
 		_, _, _ = inspector.Inspect(ctx, name)
 	}
+	if saver, ok := guard.As[guard.Saver](s.Locks); ok && len(s.Redis) == 1 { // The store reads INFO after such a request.
+		_, _ = saver.Load(ctx, guard.Lease{Request: guard.Request{Name: name}})
+	}
 }

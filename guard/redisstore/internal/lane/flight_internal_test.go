@@ -60,8 +60,9 @@ func TestWhoSendsABatch(t *testing.T) {
 		"renewals":         {2, func(_ *lane, q *Request) { q.Patient = true }, false},
 		"a slow link":      {2, func(l *lane, _ *Request) { l.took = quickBelow }, false},
 		"after a silence":  {2, func(l *lane, _ *Request) { l.lastAt = time.Now().Add(-quickRecent) }, false},
-		"with replicas":    {2, func(l *lane, _ *Request) { l.replicas = 1 }, false},
-		"one without WAIT": {1, func(l *lane, _ *Request) { l.replicas = 1 }, true},
+		"with replicas":    {2, func(l *lane, _ *Request) { l.always = true }, false},
+		"found replicas":   {2, func(l *lane, _ *Request) { l.sendsWait = true }, false},
+		"one without WAIT": {1, func(l *lane, _ *Request) { l.always = true }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -8,57 +8,74 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// replication holds the arguments of WAIT. It is zero if no replica has to confirm anything.
+// replication says how a lane sends WAIT.
 type replication struct {
-	replicas int
-	limit    time.Duration
+	always bool // Every durable request has replicas to wait for.
+	limit  time.Duration
 }
 
-// AwaitReplicas ends each batch that has a request marked Confirm with a WAIT for n replicas.
-// It must be called before the first request.
-func (l *Lanes) AwaitReplicas(n int, limit time.Duration) {
-	l.single.replication = replication{n, limit}
+// AwaitReplicas sets the time-out of the WAIT that ends each batch with a request for [Request.Replicas]. If always is
+// set, all requests to a Cluster bypass the hooks of its client. It must be called before the first request.
+func (l *Lanes) AwaitReplicas(always bool, limit time.Duration) {
+	l.single.replication = replication{always, limit}
 }
+
+func (l *lane) awaitsReplicasLocked() bool { return l.replication.always || l.sendsWait }
+
+func (q *Request) awaitsReplicas() bool { return q.Replicas > 0 }
 
 // confirmation is the WAIT that the requests of a batch share.
 type confirmation struct {
-	replication
-	cmd *redis.IntCmd
+	limit time.Duration
+	cmd   *redis.IntCmd
 }
 
 // exec sends a pipeline that holds the commands of batch. WAIT covers only the writes of its own
 // connection, so it has to be part of that pipeline.
 func (l *lane) exec(ctx context.Context, p redis.Pipeliner, batch []*Request) error {
-	var wait *confirmation
+	replicas := 0
 	for _, q := range batch {
-		if !q.Confirm {
-			continue
+		replicas = max(replicas, q.Replicas)
+	}
+	if replicas > 0 {
+		limit := l.replication.limit
+		wait := &confirmation{limit, redis.NewIntCmd(ctx, "wait", replicas, limit.Milliseconds())}
+		_ = p.Process(ctx, wait.cmd)
+		for _, q := range batch {
+			q.wait = wait
 		}
-		if wait == nil {
-			wait = &confirmation{l.replication, redis.NewIntCmd(ctx, "wait", l.replicas, l.limit.Milliseconds())}
-			_ = p.Process(ctx, wait.cmd)
-		}
-		q.wait = wait
 	}
 	_, err := p.Exec(ctx)
 	return err
 }
 
-// Confirmed reports whether q was sent with a WAIT that enough replicas have answered.
-func (q *Request) Confirmed() bool {
-	return q.wait != nil && q.wait.cmd.Val() >= int64(q.wait.replicas)
+// Wait is the outcome of a WAIT. It is zero for a request without one.
+type Wait struct {
+	Asked, Got int
+	Limit      time.Duration
+	Failure    error // It is the error of the command itself.
 }
 
-// Unconfirmed returns an error if q was sent with a WAIT that too few replicas have answered.
-func (q *Request) Unconfirmed() error {
-	w := q.wait
-	switch {
-	case w == nil || q.Confirmed():
-		return nil
-	case w.cmd.Err() != nil:
-		return fmt.Errorf("the replicas did not confirm the request: WAIT: %w", w.cmd.Err())
+// Wait returns how many replicas have confirmed q.
+func (q *Request) Wait() Wait {
+	if q.wait == nil || !q.awaitsReplicas() {
+		return Wait{}
 	}
-	return fmt.Errorf("too few replicas: %d of %d confirmed the request within %v", w.cmd.Val(), w.replicas, w.limit)
+	return Wait{Asked: q.Replicas, Got: int(q.wait.cmd.Val()), Limit: q.wait.limit, Failure: q.wait.cmd.Err()}
 }
 
-func unconfirmed(q *Request) bool { return q.Unconfirmed() != nil }
+// FellShort reports whether too few replicas have answered.
+func (w Wait) FellShort() bool { return w.Got < w.Asked }
+
+// Err explains a shortfall, and is nil without one.
+func (w Wait) Err() error {
+	switch {
+	case !w.FellShort():
+		return nil
+	case w.Failure != nil:
+		return fmt.Errorf("the replicas did not confirm the request: WAIT: %w", w.Failure)
+	}
+	return fmt.Errorf("too few replicas: %d of %d confirmed the request within %v", w.Got, w.Asked, w.Limit)
+}
+
+func unconfirmed(q *Request) bool { return q.Wait().FellShort() }

@@ -132,7 +132,7 @@ func (l *lane) awaitsConnectionLocked() bool {
 		anotherIsDialing := l.flying+l.abandoned > totalConnections(pool)
 		return anotherIsDialing
 	}
-	isPipeline := l.queue.len() > 1 || l.replicas > 0
+	isPipeline := l.queue.len() > 1 || l.awaitsReplicasLocked()
 	if isPipeline && pool.PipelineStats != nil && !l.sendsSinglyLocked() {
 		pool = (*redis.PoolStats)(pool.PipelineStats)
 	}
@@ -142,7 +142,7 @@ func (l *lane) awaitsConnectionLocked() bool {
 // sendsSinglyLocked reports whether a few requests should go one by one. From go-redis 9.23 on, pipelines have a pool
 // of their own, so a batch would dial a stalled server although an ordinary connection is idle.
 func (l *lane) sendsSinglyLocked() bool {
-	if !l.stall.suspected() || l.replicas > 0 {
+	if !l.stall.suspected() || l.awaitsReplicasLocked() {
 		return false
 	}
 	pool := l.stall.node.PoolStats()

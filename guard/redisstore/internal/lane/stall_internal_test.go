@@ -235,11 +235,11 @@ func TestAPromptPingCountsUntilTheNextCheck(t *testing.T) {
 func TestAPipelineDoesNotCountOnTheIdleConnectionsOfTheOtherPool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, n := networkLane(t, 2*ms, 8, withTLS(redis.Options{PipelineReadBufferSize: 32 << 10}))
-		l.replication = replication{replicas: 1, limit: 10 * ms}
+		l.replication = replication{always: true, limit: 10 * ms}
 		n.change(paused("", time.Second))
 		for range 6 {
 			q := releaseScript.fresh()
-			q.Confirm = true
+			q.Replicas = 1
 			ask(t.Context(), l, q)
 			time.Sleep(150 * ms)
 		}
