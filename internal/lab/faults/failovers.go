@@ -16,7 +16,7 @@ import (
 // failovers runs the failover campaign, and writes its page if no scenario was left out.
 func failovers(args []string) error {
 	flags := flag.NewFlagSet("failover", flag.ExitOnError)
-	rounds := flags.Int("rounds", 6, "trials of each scenario; a control runs once")
+	rounds := flags.Int("rounds", 6, "trials of each scenario; one that may show violations runs once")
 	parallel := flags.Int("p", 12, "trials at a time")
 	match := flags.String("match", "", "only scenarios with this in their name, such as cluster/crash or wait=0")
 	_ = flags.Parse(args) // It exits on an error.

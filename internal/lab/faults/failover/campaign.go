@@ -9,17 +9,24 @@ import (
 	"time"
 )
 
-// Plan returns the scenarios with match in their name: each control once, the others rounds times.
+// Plan returns the scenarios with match in their name: those that must be safe rounds times, and the others once.
 func Plan(rounds int, match string) []Scenario {
-	var controls, safe []Scenario
+	var unsafe, safe []Scenario
 	for _, topology := range []Topology{Sentinel, Cluster} {
 		for _, fault := range []Fault{Planned, Crash, CutLink, Isolated, Frozen} {
-			safe = append(safe, Scenario{topology, fault, 1, 1}, Scenario{topology, fault, 2, 2})
-			controls = append(controls, Scenario{topology, fault, 1, 0})
+			with := func(replicas, wait int) Scenario {
+				return Scenario{Topology: topology, Fault: fault, Replicas: replicas, Wait: wait}
+			}
+			late := with(1, Default)
+			late.Late = true
+			safe, unsafe = append(safe, with(1, 1), with(2, 2)), append(unsafe, with(1, 0), late)
+			if fault != Isolated { // Its replica is cut off for longer than the default demands it.
+				safe = append(safe, with(1, Default), with(2, Default))
+			}
 		}
-		controls = append(controls, Scenario{topology, CutLink, 2, 1})
+		unsafe = append(unsafe, Scenario{Topology: topology, Fault: CutLink, Replicas: 2, Wait: 1})
 	}
-	return slices.DeleteFunc(append(controls, slices.Repeat(safe, max(0, rounds))...), func(s Scenario) bool {
+	return slices.DeleteFunc(append(unsafe, slices.Repeat(safe, max(0, rounds))...), func(s Scenario) bool {
 		return !strings.Contains(s.String(), match)
 	})
 }
@@ -45,11 +52,11 @@ func RunAll(plan []Scenario, parallel int, logf func(string, ...any)) Results {
 	return results
 }
 
-// Err reports the trials that did not finish, and the violations outside of controls.
+// Err reports the trials that did not finish, and the violations in scenarios that must be safe.
 func (rs Results) Err() (err error) {
 	for _, r := range rs {
 		err = errors.Join(err, r.Err)
-		if !r.control() && len(r.Violations) > 0 {
+		if r.isSafe() && len(r.Violations) > 0 {
 			err = errors.Join(err, fmt.Errorf("%v: %q", r.Scenario, r.Violations))
 		}
 	}

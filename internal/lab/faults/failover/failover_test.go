@@ -19,6 +19,7 @@ func TestFailoverIsSafeOnlyWithReplicas(t *testing.T) {
 		{Topology: failover.Cluster, Fault: failover.CutLink, Replicas: 1},
 		{Topology: failover.Cluster, Fault: failover.CutLink, Replicas: 1, Wait: 1},
 		{Topology: failover.Sentinel, Fault: failover.Planned, Replicas: 1, Wait: 1},
+		{Topology: failover.Sentinel, Fault: failover.Planned, Replicas: 2, Wait: failover.Default},
 		{Topology: failover.Sentinel, Fault: failover.Isolated, Replicas: 2, Wait: 2},
 	}
 	results := failover.RunAll(plan, len(plan), t.Logf)

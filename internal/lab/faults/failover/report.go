@@ -8,9 +8,15 @@ import (
 
 // Markdown returns the body of the results page.
 func (rs Results) Markdown() string {
-	return "\nIn a scenario, `wait` is the argument of `redisstore.Replicas`, and 0 means no option. \"Checked\" counts grants, runs and values.\n" +
+	byDefault := rs.where(func(r Result) bool { return r.isSafe() && r.Wait == Default })
+	late := rs.where(func(r Result) bool { return r.Late })
+	strict := rs.where(func(r Result) bool { return r.isSafe() && r.Wait != Default })
+	return "\nIn a scenario, `wait` is the argument of `redisstore.Replicas`, and `default` means no option. \"Checked\" counts grants, runs and values.\n" +
 		"\"Resumed\" is the longest time from the return of the last replica until every client had had a contended lock.\n" +
-		"\n## Waiting for every replica\n\n" + rs.where(func(r Result) bool { return !r.control() }).table() +
+		"\n## Without options\n\nAll clients follow Sentinel or the Cluster.\n\n" + byDefault.table() +
+		"\n## What the default does not cover\n\nOne client stays on the former primary, and a replica that is cut off is promoted after it was given up.\n\n" +
+		late.table() +
+		"\n## With the number of all replicas\n\nOne client stays on the former primary here too.\n\n" + strict.table() +
 		"\n## Controls\n\nThese wait for too few replicas, so violations are expected.\n\n" + rs.where(Result.control).table()
 }
 

@@ -1,4 +1,4 @@
-// Package failover checks that redisstore.Replicas keeps locks, jobs and values safe while
+// Package failover checks that the Redis store keeps locks, jobs and values safe while
 // Sentinel or a Cluster replaces a primary. The README of the fault suite describes the method.
 package failover
 
@@ -37,15 +37,32 @@ type Scenario struct {
 	Topology Topology
 	Fault    Fault
 	Replicas int // of each primary
-	Wait     int // the argument of redisstore.Replicas, or 0 to leave the option out
+	Wait     int // the argument of redisstore.Replicas, or Default
+
+	// Late is for the Default. One client stays on the former primary, and a replica that is cut off is promoted only after
+	// the clients have given it up. With the option, a client always stays.
+	Late bool
 }
+
+// Default is the [Scenario.Wait] that leaves the option out.
+const Default = -1
 
 func (s Scenario) String() string {
-	return fmt.Sprintf("%s/%s/replicas=%d/wait=%d", s.Topology, s.Fault, s.Replicas, s.Wait)
+	name := fmt.Sprintf("%s/%s/replicas=%d", s.Topology, s.Fault, s.Replicas)
+	switch {
+	case s.Late:
+		return name + "/default/late"
+	case s.Wait == Default:
+		return name + "/default"
+	}
+	return fmt.Sprintf("%s/wait=%d", name, s.Wait)
 }
 
-// control reports whether clients wait for fewer than all replicas.
-func (s Scenario) control() bool { return s.Wait < s.Replicas }
+// control reports whether the option makes clients wait for fewer than all replicas.
+func (s Scenario) control() bool { return s.Wait != Default && s.Wait < s.Replicas }
+
+// isSafe reports whether the manual promises that there is no violation.
+func (s Scenario) isSafe() bool { return !s.control() && !s.Late }
 
 // Result is the outcome of one trial.
 type Result struct {
@@ -61,7 +78,7 @@ func run(s Scenario) Result {
 	r, h := Result{Scenario: s}, newHistory()
 	r.Err = tb.Run(s.String(), func(t *tb.T) {
 		d := deploy(t, s)
-		w := startWorkload(t, d, s.Wait, h)
+		w := startWorkload(t, d, s, h)
 		w.awaitProgress("before the failover", time.Now(), activities...)
 		time.Sleep(rand.N(2 * step)) // The fault should hit any phase of a call.
 		failOver(s, d, w)
@@ -95,7 +112,7 @@ func failOver(s Scenario, d *deployment, w *workload) {
 		old.Thaw()
 	case CutLink:
 		defer d.nodes[1].cutReplication()()
-		if s.control() {
+		if !s.isSafe() {
 			w.awaitProgress("without replication", time.Now(), activities...)
 		}
 		time.Sleep(rand.N(ttl))

@@ -42,9 +42,13 @@ type workload struct {
 	leases   sync.Map // of *holding, which last until the end of the audit
 }
 
-func startWorkload(t testing.TB, d *deployment, wait int, h *history) *workload {
+func startWorkload(t testing.TB, d *deployment, s Scenario, h *history) *workload {
+	wait, first := s.Wait, d.client
+	if s.Late || wait != Default {
+		first = func() redis.UniversalClient { return d.lateClient(d.primary.Load) }
+	}
 	w := &workload{t: t, history: h, start: time.Now(), auditor: newGuard(t, d.lateClient(d.primary.Load), wait)}
-	guards := [clients]*guard.Guard{newGuard(t, d.lateClient(d.primary.Load), wait), newGuard(t, d.client(), wait), newGuard(t, d.client(), wait)}
+	guards := [clients]*guard.Guard{newGuard(t, first(), wait), newGuard(t, d.client(), wait), newGuard(t, d.client(), wait)}
 
 	// All servers share a clock, so tokens that follow it would rise even if grants were lost.
 	// This is the key that a primary leaves behind if its clock was 45 s ahead.
@@ -80,7 +84,7 @@ func tenure(client int) time.Duration {
 func newGuard(t testing.TB, rdb redis.UniversalClient, wait int) *guard.Guard {
 	t.Cleanup(func() { _ = rdb.Close() })
 	var opts []redisstore.Option
-	if wait > 0 {
+	if wait != Default {
 		opts = append(opts, redisstore.Replicas(wait))
 	}
 	store, err := redisstore.New(rdb, opts...)
