@@ -29,7 +29,12 @@ var promises = map[string][]string{
 		"guard/redisstore TestTokensRiseOverLossOfAllDataAndRestart",
 		"guard/redisstore TestOnlyWithRestartGraceALeaseIsOverBeforeAnEmptyServerGrantsAgain",
 	},
-	"one Redis that loses data, without grace": {
+	"one Redis that restarts without its data": {
+		"guard/redisstore TestARunningStorePausesAfterARestartWithoutData",
+		"guard/redisstore TestANewStoreCannotTellThatAServerWasRestarted",
+		"guard/redisstore TestTokensRiseOverLossOfAllDataAndRestart",
+	},
+	"one Redis that is flushed, or evicts under AllowEviction": {
 		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
 		"guard/redisstore TestAnEvictedLeaseIsNoticedAtTheNextRenewal",
 		"guard/redlock/timing TestWithoutGraceANodeRestartedEmptyGivesALeaseAway",
@@ -38,6 +43,9 @@ var promises = map[string][]string{
 	},
 	"primary and replica (Sentinel, Cluster)": {
 		"internal/lab/faults/timing TestWhatIsClaimedHoldsUnderFaults",
+		"internal/lab/faults/failover TestFailoverIsSafeOnlyWithReplicas",
+		"guard/redisstore TestAPlannedFailoverLosesNoGrant",
+		"guard/redisstore TestEachAnswerWaitsForTheReplicasThatWereFound",
 		"guard/redisstore TestAPromotedReplicaWithoutTheLeaseIsNoticedAtTheNextRenewal",
 		"guard/redisstore TestTokensRiseOverAFailoverThatTakesLongerThanClocksDiffer",
 	},
