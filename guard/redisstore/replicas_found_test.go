@@ -1,0 +1,329 @@
+package redisstore_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/guardtest"
+	"github.com/holdfast-go/holdfast/guard/redisstore"
+	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+)
+
+// withFoundReplica returns a store without options that waits for the one replica of the server of name.
+func withFoundReplica(t *testing.T, rdb redis.UniversalClient, name string) *redisstore.Store {
+	t.Helper()
+	s := newStore(t, rdb)
+	eventually(t, "the replica confirms", func() bool {
+		_, err := s.Load(t.Context(), guard.Lease{Request: request(name)})
+		return err == nil && redisstore.AwaitedReplicas(s, name) == 1
+	})
+	return s
+}
+
+// inStep waits until that many replicas confirm writes, which can be a second after they have connected.
+func inStep(t *testing.T, primary *redistest.Server, replicas int) {
+	t.Helper()
+	rdb := primary.Client(t, func(o *redis.Options) { o.PoolSize = 1 })
+	eventually(t, "the replicas confirm", func() bool {
+		return rdb.Publish(t.Context(), "step", "").Err() == nil && rdb.Wait(t.Context(), replicas, time.Second).Val() == int64(replicas)
+	})
+}
+
+func tries(t *testing.T, g *guard.Guard, name string) {
+	t.Helper()
+	ran, err := guard.Try(t.Context(), g.Name(name), nothing)
+	require.NoError(t, err)
+	require.True(t, ran)
+}
+
+func TestFoundReplicasKeepTheContract(t *testing.T) {
+	t.Parallel()
+	primary, _ := replicatedPair(t)
+	rdb := primary.Client(t)
+	guardtest.Run(t, guardtest.Config{New: func(t *testing.T) guard.Store { return newStore(t, rdb, redisstore.ReplicaTimeout(2*time.Second)) }})
+}
+
+// Each store is new, so its request goes out before it knows of the replica. Its second request has a WAIT of its own.
+func TestEachAnswerWaitsForTheReplicasThatWereFound(t *testing.T) {
+	t.Parallel()
+	errOf := func(_ any, err error) error { return err }
+	for name, ask := range map[string]func(context.Context, *redisstore.Store, guard.Lease) error{
+		"grant": func(ctx context.Context, s *redisstore.Store, _ guard.Lease) error {
+			return errOf(s.Acquire(ctx, request(newOwner())))
+		},
+		"refusal": func(ctx context.Context, s *redisstore.Store, l guard.Lease) error {
+			return errOf(s.Acquire(ctx, request(l.Name)))
+		},
+		"load": func(ctx context.Context, s *redisstore.Store, l guard.Lease) error { return errOf(s.Load(ctx, l)) },
+		"save": func(ctx context.Context, s *redisstore.Store, l guard.Lease) error {
+			return errOf(s.Save(ctx, l, guard.Saved{Value: "1", Version: guard.Version{Token: l.Token, Count: 1}, Keep: time.Hour}))
+		},
+		"cool-down": func(ctx context.Context, s *redisstore.Store, l guard.Lease) error {
+			l.Rest = time.Hour
+			return s.Release(ctx, l)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			primary, _ := replicatedPair(t)
+			held := acquire(t, replicated(t, primary.Client(t)), request("held"))
+			p := redistest.NewProxy(t, primary.Addr())
+			p.Answer(redistest.Match{Command: "WAIT", Times: -1}, ":0")
+			s := newStore(t, p.Client(t))
+			for range 2 {
+				tooFewReplicas(t, ask(t.Context(), s, held))
+			}
+		})
+	}
+}
+
+func TestARenewalWaitsForTheReplicasThatWereFound(t *testing.T) {
+	t.Parallel()
+	primary, replica := replicatedPair(t)
+	s := withFoundReplica(t, primary.Client(t), "x")
+	held := acquire(t, s, request("x"))
+	replica.Freeze()
+	_, err := s.Renew(t.Context(), held)
+	tooFewReplicas(t, err)
+	require.NoError(t, s.Release(t.Context(), held), "a plain release needs no replica")
+}
+
+func TestReplicasZeroSendsNoWait(t *testing.T) {
+	t.Parallel()
+	primary, _ := replicatedPair(t)
+	primary.ResetStats()
+	tries(t, newGuardOn(t, newStore(t, primary.Client(t), redisstore.Replicas(0))), "x")
+	assert.Zero(t, primary.CommandStats()["wait"])
+}
+
+func TestAPlannedFailoverLosesNoGrant(t *testing.T) {
+	t.Parallel()
+	w := redistest.Sentinel(t, 2, 60_000)
+	inStep(t, w.Servers[0], 2)
+	g := newGuardOn(t, newStore(t, w.Client(t)))
+	ctx, stop := context.WithCancel(t.Context())
+	var (
+		granted []string
+		calls   sync.WaitGroup
+	)
+	calls.Go(func() {
+		for pace := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-pace {
+			name := fmt.Sprint("n", len(granted))
+			lock, err := guard.Acquire(t.Context(), g.Name(name).With(guard.TTL(time.Hour)))
+			if !assert.NoError(t, err) {
+				return
+			}
+			t.Cleanup(func() { _ = lock.Release() })
+			granted = append(granted, name)
+		}
+	})
+	eventually(t, "a first grant", func() bool { return len(w.Servers[0].Keys(leaseKey("n1"))) > 0 })
+	eventually(t, "the order", func() bool {
+		return w.Sentinels[0].Client(t).Do(t.Context(), "SENTINEL", "FAILOVER", redistest.Watched).Err() == nil
+	})
+	eventually(t, "grants on the new primary", func() bool {
+		next := w.Current(0)
+		return next != w.Servers[0] && len(next.Keys("lock:")) > len(w.Servers[0].Keys("lock:"))
+	})
+	stop()
+	calls.Wait()
+	rdb := w.Current(0).Client(t)
+	for _, name := range granted {
+		assert.NotEmpty(t, value(t, rdb, leaseKey(name)), name)
+	}
+}
+
+func TestAnAnswerOfAFormerPrimaryIsNotJudgedByItsSuccessor(t *testing.T) {
+	t.Parallel()
+	primary, replica := replicatedPair(t)
+	p := redistest.NewProxy(t, primary.Addr())
+	s := withFoundReplica(t, p.Client(t, redistest.Unhurried), "x")
+	require.NoError(t, replica.Client(t).ReplicaOf(t.Context(), "NO", "ONE").Err())
+
+	survey, done := p.HoldRequest(redistest.Match{Command: "INFO"}), make(chan error)
+	go func() {
+		_, err := s.Acquire(t.Context(), request("x"))
+		done <- err
+	}()
+	survey.Wait(t, 1)
+	p.Retarget(replica.Addr())
+	p.Reset()
+	survey.End()
+	require.ErrorContains(t, <-done, "the primary has changed")
+	acquire(t, s, request("x"))
+}
+
+func TestTryAndCheckOutlastAFailover(t *testing.T) {
+	t.Parallel()
+	primary, replica := replicatedPair(t)
+	p := redistest.NewProxy(t, primary.Addr())
+	trying, checking := withFoundReplica(t, p.Client(t), "x"), withFoundReplica(t, p.Client(t), "x")
+	primary.Kill()
+	require.NoError(t, replica.Client(t).ReplicaOf(t.Context(), "NO", "ONE").Err())
+	p.Retarget(replica.Addr())
+	p.Reset()
+	tries(t, newGuardOn(t, trying), "x")
+	require.NoError(t, checking.Check(t.Context()))
+}
+
+func TestAPlainClientGivesUpAReplicaThatWasShutDownAtOnce(t *testing.T) {
+	t.Parallel()
+	primary, replica := replicatedPair(t)
+	s := withFoundReplica(t, primary.Client(t), "x")
+	replica.Stop()
+	acquire(t, s, request("x"))
+	assert.Zero(t, redisstore.AwaitedReplicas(s, "x"))
+}
+
+// Behind Sentinel, the primary sees the same as if the replica had been promoted.
+func TestBehindSentinelTryAndCheckOutlastTheDemandForAReplicaThatWasShutDown(t *testing.T) {
+	t.Parallel()
+	w := redistest.Sentinel(t, 1, 60_000)
+	inStep(t, w.Servers[0], 1)
+	trying, checking := withFoundReplica(t, w.Client(t), "x"), withFoundReplica(t, w.Client(t), "x")
+	w.Servers[1].Stop()
+	stopped := time.Now()
+	var check sync.WaitGroup
+	check.Go(func() { assert.NoError(t, checking.Check(t.Context())) })
+	tries(t, newGuardOn(t, trying), "x")
+	assert.GreaterOrEqual(t, time.Since(stopped), 3*time.Second)
+	check.Wait()
+}
+
+func TestAReplicaIsGivenUpAlthoughNoCallerWaitsForTheShortfall(t *testing.T) {
+	t.Parallel()
+	primary, replica := replicatedPair(t)
+	s := withFoundReplica(t, primary.Client(t), "x")
+	replica.Freeze()
+	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	_, err := s.Acquire(ctx, request("x"))
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	eventually(t, "the replica is given up", func() bool { return redisstore.AwaitedReplicas(s, "x") == 0 })
+}
+
+// A rolling restart promotes that replica next.
+func TestAReplicaThatIsBackIsDemandedAgainWithinSeconds(t *testing.T) {
+	t.Parallel()
+	primary, replica := replicatedPair(t)
+	s := withFoundReplica(t, primary.Client(t), "x")
+	replica.Stop()
+	acquire(t, s, request("alone"))
+
+	next := redistest.Replica(t, primary)
+	inStep(t, primary, 1)
+	redisstore.AgeFacts(s, 3*time.Second)
+	acquire(t, s, request("confirmed"))
+	next.Freeze()
+	_, err := s.Acquire(t.Context(), request("unconfirmed"))
+	tooFewReplicas(t, err)
+}
+
+// Redis can withhold its stream from a new replica for a second, which the proxy imitates.
+func TestTryAndCheckOutlastAReplicaThatHasJustAttached(t *testing.T) {
+	t.Parallel()
+	primary, _ := replicatedPair(t)
+	for _, use := range []func(*redisstore.Store){
+		func(s *redisstore.Store) { tries(t, newGuardOn(t, s), "x") },
+		func(s *redisstore.Store) { require.NoError(t, s.Check(t.Context())) },
+	} {
+		p := redistest.NewProxy(t, primary.Addr())
+		unconfirmed := p.Answer(redistest.Match{Command: "WAIT", Times: 4}, ":0")
+		s := newStore(t, p.Client(t))
+		use(s)
+		assert.Equal(t, 4, unconfirmed.Count())
+		assert.Equal(t, 1, redisstore.AwaitedReplicas(s, "x"))
+	}
+}
+
+func TestWithoutTheRightToWaitTheStoreWorksAndDiagnoseAsksForIt(t *testing.T) {
+	t.Parallel()
+	primary, admin, rdb := user(t, append(documentedRights(t, ""), "-wait")...)
+	redistest.Replica(t, primary)
+	inStep(t, primary, 1)
+	s := newStore(t, rdb)
+	acquire(t, s, request("x"))
+	found := s.Diagnose(t.Context())
+	require.NoError(t, found.Err())
+	assert.Equal(t, guard.Finding{
+		Topic: "replicas", Text: "1 connected, 0 must confirm a lock",
+		Advice: "allow WAIT, which is +wait in an ACL, or a failover can let a second holder in",
+	}, found[len(found)-1])
+
+	require.NoError(t, admin.ACLSetUser(t.Context(), "app", documentedRights(t, "")...).Err())
+	redisstore.AgeFacts(s, time.Minute)
+	found = s.Diagnose(t.Context())
+	assert.Equal(t, guard.Finding{Topic: "replicas", Text: "1 connected, 1 must confirm a lock"}, found[len(found)-1])
+}
+
+func TestDiagnoseWarnsOfAReplicaThatWasGivenUp(t *testing.T) {
+	t.Parallel()
+	primary, replica := replicatedPair(t)
+	replica.Freeze()
+	found := newStore(t, primary.Client(t)).Diagnose(t.Context())
+	require.NoError(t, found.Err())
+	assert.Contains(t, found[len(found)-1].Advice, "repair the replica")
+}
+
+// keyPrefix is a hook that puts "app:" before the keys of scripts.
+type keyPrefix struct{}
+
+func (keyPrefix) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (h keyPrefix) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error { h.apply(cmd); return next(ctx, cmd) }
+}
+
+func (h keyPrefix) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return func(ctx context.Context, cmds []redis.Cmder) error {
+		for _, cmd := range cmds {
+			h.apply(cmd)
+		}
+		return next(ctx, cmds)
+	}
+}
+
+func (keyPrefix) apply(cmd redis.Cmder) {
+	if args := cmd.Args(); strings.HasPrefix(cmd.Name(), "eval") {
+		for i := range args[2].(int) {
+			args[3+i] = fmt.Sprint("app:", args[3+i])
+		}
+	}
+}
+
+func TestOnAClusterFoundReplicasConfirmTheKeysOfAHook(t *testing.T) {
+	t.Parallel()
+	primaries, replicas := redistest.ClusterWithReplicas(t)
+	rdb := primaries.Client(t)
+	s := newStore(t, rdb, redisstore.ReplicaTimeout(2*time.Second))
+	rdb.AddHook(keyPrefix{})
+	for _, primary := range primaries {
+		inStep(t, primary, 1)
+	}
+	for i := range 12 {
+		name := fmt.Sprint("n", i)
+		l := acquire(t, s, request(name))
+		replica := replicas[slices.Index(primaries, primaries.Of(name))]
+		assert.NotEmpty(t, replica.Client(t).Keys(t.Context(), "app:"+leaseKey(name)).Val(), name)
+		require.NoError(t, s.Release(t.Context(), l))
+	}
+	assert.Empty(t, primaries.Keys("lock:"))
+	assert.GreaterOrEqual(t, primaries.CommandStats()["wait"], int64(12))
+
+	wrapped := newStore(t, embedding{primaries.Client(t)})
+	primaries.ResetStats()
+	found := wrapped.Diagnose(t.Context())
+	require.NoError(t, found.Err())
+	assert.Contains(t, found[len(found)-1].Advice, "*redis.ClusterClient itself")
+	assert.Zero(t, primaries.CommandStats()["wait"], "a wrapper would send it to a random node")
+}
