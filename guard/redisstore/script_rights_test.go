@@ -117,6 +117,8 @@ func TestEachDocumentedRightIsNeeded(t *testing.T) {
 		switch right {
 		case "-@all", "resetchannels", "+ping", "+hello", "+info", "+lastsave", "&lock:*", "+publish", "+subscribe", "+unsubscribe", "+eval", "+evalsha":
 			continue // without them it goes on otherwise, or cannot start at all
+		case "+wait":
+			continue // It is needed only with replicas; see TestWithoutTheRightToWaitTheStoreWorksAndDiagnoseAsksForIt.
 		}
 		t.Run(right, func(t *testing.T) {
 			t.Parallel()
