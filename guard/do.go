@@ -82,8 +82,8 @@ func Value[T any](ctx context.Context, n Name, fn func(context.Context) (T, erro
 
 // Try is [Do] without waiting, whatever n's policy. It returns (false, nil) if
 // another holds the lock, (true, what Do would return) if fn ran, and (false,
-// error) otherwise. A store that does not answer is given 1 s, and one that answers that it is
-// waiting for a replica is given 5 s. If ctx already holds n, the error is [ErrNested].
+// error) otherwise. A store that does not answer is given 1 s. One that answers that it delays its
+// grants, as Redis does for a missing replica, is given 5 s. If ctx already holds n, the error is [ErrNested].
 func Try(ctx context.Context, n Name, fn func(context.Context) error) (ran bool, err error) {
 	if fn == nil {
 		return false, invalid("Try: the function is nil")

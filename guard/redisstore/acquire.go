@@ -2,6 +2,7 @@ package redisstore
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -33,6 +34,9 @@ func (s *Store) acquireIfFit(ctx context.Context, r guard.Request) (guard.Lease,
 		return guard.Lease{}, storekit.NeverSent(err)
 	}
 	l, err := s.acquireOrKeep(ctx, r)
+	if errors.Is(err, guard.ErrHeld) {
+		s.noteAnswer(ctx, r.Name)
+	}
 	if err != nil {
 		return guard.Lease{}, err
 	}

@@ -64,7 +64,9 @@ func (e *engine) sendBarrier(ctx context.Context, s *server, name string) error 
 	if before.replicas.awaited == 0 {
 		return nil
 	}
-	r, err := e.exchange(ctx, &e.access.barrier, name, e.barrierRequest(name, before.replicas.awaited))
+	limited, cancel := beforeDeadline(ctx, name)
+	defer cancel()
+	r, err := e.exchange(limited, &e.access.barrier, name, e.barrierRequest(name, before.replicas.awaited))
 	if err != nil {
 		return storekit.MaybeGranted(err) // It is the error of the request before the barrier, which was carried out.
 	}

@@ -3,6 +3,8 @@ package redisstore_test
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -17,15 +19,16 @@ import (
 	"github.com/holdfast-go/holdfast/guard/guardtest"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
+	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
-// withFoundReplica returns a store without options that waits for the one replica of the server of name.
-func withFoundReplica(t *testing.T, rdb redis.UniversalClient, name string) *redisstore.Store {
+// withFoundReplica returns a store without options that waits for the one replica of its server.
+func withFoundReplica(t *testing.T, rdb redis.UniversalClient) *redisstore.Store {
 	t.Helper()
 	s := newStore(t, rdb)
 	eventually(t, "the replica confirms", func() bool {
-		_, err := s.Load(t.Context(), guard.Lease{Request: request(name)})
-		return err == nil && redisstore.AwaitedReplicas(s, name) == 1
+		_, err := s.Acquire(t.Context(), request(newOwner()))
+		return err == nil && redisstore.AwaitedReplicas(s) == 1
 	})
 	return s
 }
@@ -64,7 +67,6 @@ func TestEachAnswerWaitsForTheReplicasThatWereFound(t *testing.T) {
 		"refusal": func(ctx context.Context, s *redisstore.Store, l guard.Lease) error {
 			return errOf(s.Acquire(ctx, request(l.Name)))
 		},
-		"load": func(ctx context.Context, s *redisstore.Store, l guard.Lease) error { return errOf(s.Load(ctx, l)) },
 		"save": func(ctx context.Context, s *redisstore.Store, l guard.Lease) error {
 			return errOf(s.Save(ctx, l, guard.Saved{Value: "1", Version: guard.Version{Token: l.Token, Count: 1}, Keep: time.Hour}))
 		},
@@ -90,12 +92,51 @@ func TestEachAnswerWaitsForTheReplicasThatWereFound(t *testing.T) {
 func TestARenewalWaitsForTheReplicasThatWereFound(t *testing.T) {
 	t.Parallel()
 	primary, replica := replicatedPair(t)
-	s := withFoundReplica(t, primary.Client(t), "x")
+	s := withFoundReplica(t, primary.Client(t))
 	held := acquire(t, s, request("x"))
 	replica.Freeze()
 	_, err := s.Renew(t.Context(), held)
 	tooFewReplicas(t, err)
 	require.NoError(t, s.Release(t.Context(), held), "a plain release needs no replica")
+}
+
+func TestAUserWhoMayNotWriteCanLoadBesideAReplica(t *testing.T) {
+	t.Parallel()
+	primary, _, rdb := user(t, "~*", "+@all", "-@write")
+	redistest.Replica(t, primary)
+	inStep(t, primary, 1)
+	s := newStore(t, rdb)
+	for range 2 {
+		_, err := s.Load(t.Context(), guard.Lease{Request: request("x")})
+		require.NoError(t, err)
+	}
+}
+
+func TestAFirstTryHasTimeForTheStepsThatFollowItsAnswer(t *testing.T) {
+	t.Parallel()
+	primary, _ := replicatedPair(t)
+	for _, command := range []string{"INFO", "WAIT"} {
+		p := redistest.NewProxy(t, primary.Addr())
+		slow, s := p.HoldReply(redistest.Match{Command: command}), newStore(t, p.Client(t))
+		redisstore.PostponeChecks(s)
+		time.AfterFunc(1200*time.Millisecond, slow.End)
+		tries(t, newGuardOn(t, s), command)
+		assert.Equal(t, 1, slow.Count())
+	}
+}
+
+func TestIdempotentOutlastsTheDemandForAReplica(t *testing.T) {
+	t.Parallel()
+	primary, replica := replicatedPair(t)
+	g := newGuardOn(t, withFoundReplica(t, primary.Client(t)))
+	replica.Freeze()
+	create := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusCreated) }
+	route := httpguard.Idempotent(g, httpguard.Header("Caller"), time.Hour)(http.HandlerFunc(create))
+	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", nil)
+	r.Header.Set("Idempotency-Key", `"key"`)
+	r.Header.Set("Caller", "ann")
+	route.ServeHTTP(w, r)
+	assert.Equal(t, http.StatusCreated, w.Code)
 }
 
 func TestReplicasZeroSendsNoWait(t *testing.T) {
@@ -147,7 +188,7 @@ func TestAnAnswerOfAFormerPrimaryIsNotJudgedByItsSuccessor(t *testing.T) {
 	t.Parallel()
 	primary, replica := replicatedPair(t)
 	p := redistest.NewProxy(t, primary.Addr())
-	s := withFoundReplica(t, p.Client(t, redistest.Unhurried), "x")
+	s := withFoundReplica(t, p.Client(t, redistest.Unhurried))
 	require.NoError(t, replica.Client(t).ReplicaOf(t.Context(), "NO", "ONE").Err())
 
 	survey, done := p.HoldRequest(redistest.Match{Command: "INFO"}), make(chan error)
@@ -167,7 +208,7 @@ func TestTryAndCheckOutlastAFailover(t *testing.T) {
 	t.Parallel()
 	primary, replica := replicatedPair(t)
 	p := redistest.NewProxy(t, primary.Addr())
-	trying, checking := withFoundReplica(t, p.Client(t), "x"), withFoundReplica(t, p.Client(t), "x")
+	trying, checking := withFoundReplica(t, p.Client(t)), withFoundReplica(t, p.Client(t))
 	primary.Kill()
 	require.NoError(t, replica.Client(t).ReplicaOf(t.Context(), "NO", "ONE").Err())
 	p.Retarget(replica.Addr())
@@ -179,10 +220,10 @@ func TestTryAndCheckOutlastAFailover(t *testing.T) {
 func TestAPlainClientGivesUpAReplicaThatWasShutDownAtOnce(t *testing.T) {
 	t.Parallel()
 	primary, replica := replicatedPair(t)
-	s := withFoundReplica(t, primary.Client(t), "x")
+	s := withFoundReplica(t, primary.Client(t))
 	replica.Stop()
 	acquire(t, s, request("x"))
-	assert.Zero(t, redisstore.AwaitedReplicas(s, "x"))
+	assert.Zero(t, redisstore.AwaitedReplicas(s))
 }
 
 // Behind Sentinel, the primary sees the same as if the replica had been promoted.
@@ -190,7 +231,7 @@ func TestBehindSentinelTryAndCheckOutlastTheDemandForAReplicaThatWasShutDown(t *
 	t.Parallel()
 	w := redistest.Sentinel(t, 1, 60_000)
 	inStep(t, w.Servers[0], 1)
-	trying, checking := withFoundReplica(t, w.Client(t), "x"), withFoundReplica(t, w.Client(t), "x")
+	trying, checking := withFoundReplica(t, w.Client(t)), withFoundReplica(t, w.Client(t))
 	w.Servers[1].Stop()
 	stopped := time.Now()
 	var check sync.WaitGroup
@@ -203,20 +244,20 @@ func TestBehindSentinelTryAndCheckOutlastTheDemandForAReplicaThatWasShutDown(t *
 func TestAReplicaIsGivenUpAlthoughNoCallerWaitsForTheShortfall(t *testing.T) {
 	t.Parallel()
 	primary, replica := replicatedPair(t)
-	s := withFoundReplica(t, primary.Client(t), "x")
+	s := withFoundReplica(t, primary.Client(t))
 	replica.Freeze()
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	_, err := s.Acquire(ctx, request("x"))
 	require.ErrorIs(t, err, context.DeadlineExceeded)
-	eventually(t, "the replica is given up", func() bool { return redisstore.AwaitedReplicas(s, "x") == 0 })
+	eventually(t, "the replica is given up", func() bool { return redisstore.AwaitedReplicas(s) == 0 })
 }
 
 // A rolling restart promotes that replica next.
 func TestAReplicaThatIsBackIsDemandedAgainWithinSeconds(t *testing.T) {
 	t.Parallel()
 	primary, replica := replicatedPair(t)
-	s := withFoundReplica(t, primary.Client(t), "x")
+	s := withFoundReplica(t, primary.Client(t))
 	replica.Stop()
 	acquire(t, s, request("alone"))
 
@@ -242,7 +283,7 @@ func TestTryAndCheckOutlastAReplicaThatHasJustAttached(t *testing.T) {
 		s := newStore(t, p.Client(t))
 		use(s)
 		assert.Equal(t, 4, unconfirmed.Count())
-		assert.Equal(t, 1, redisstore.AwaitedReplicas(s, "x"))
+		assert.Equal(t, 1, redisstore.AwaitedReplicas(s))
 	}
 }
 

@@ -166,9 +166,15 @@ func (e *engine) saveRequest(l guard.Lease, v guard.Saved) *lane.Request {
 	return q
 }
 
-// loadRequest goes to the server that has the key of name with the given end.
+// loadRequest goes to the server that has the key of name with the given end. Its confirmation takes a write, which
+// a reader may not be allowed, so only [Replicas] asks for one. Under a lock, the grant has confirmed the value.
 func (e *engine) loadRequest(name, keyEnd string) *lane.Request {
-	q := e.confirmed(loadScript, name)
+	var q *lane.Request
+	if e.replicas > 0 {
+		q = e.confirmed(loadScript, name)
+	} else {
+		q = e.lanes.Get(loadScript)
+	}
 	q.AnswerSize = savedSize
 	q.Put(e.prefix, keyStart, name, keyEnd)
 	q.Put(e.prefix, keyStart, name, savedEnd)

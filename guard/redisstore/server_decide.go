@@ -55,12 +55,13 @@ func (f *facts) describeAnswer(now time.Time) bool {
 // withReport returns the facts after a survey.
 func (e *engine) withReport(f facts, r report, now time.Time) facts {
 	replaced := f.answered && f.runID != r.runID
+	keptItsFile := r.appendOnly && r.fileSize >= f.fileSize // A container without a volume begins a new one.
 	f.report = r
 	if e.hidesCluster(r) {
 		return f
 	}
 	switch {
-	case r.promoted, replaced && r.appendOnly:
+	case r.promoted, replaced && keptItsFile:
 		f.emptied = time.Time{}
 	case replaced: // A snapshot does not count, since it may be old.
 		f.emptied = r.started
@@ -133,7 +134,7 @@ func isEviction(err error) bool {
 type restartError struct{ left time.Duration }
 
 func (e *restartError) Error() string {
-	return fmt.Sprintf("the server was restarted without an append-only file and may have lost locks that are still held, "+
+	return fmt.Sprintf("the server was restarted without its append-only file and may have lost locks that are still held, "+
 		"so nothing is granted for %v more", (e.left + time.Second - 1).Truncate(time.Second))
 }
 

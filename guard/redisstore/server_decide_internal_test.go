@@ -63,9 +63,9 @@ func TestASurveyLowersTheReplicasOnlyOfANewServer(t *testing.T) {
 func TestAReplicaThatNeverConfirmsIsTriedEverMoreSeldomAndNotDemanded(t *testing.T) {
 	now, listed := time.Now(), report{inTouch: 1}
 	r := roster{}.withReport(listed, false, now)
-	for _, seconds := range []time.Duration{1, 2, 4, 8, 16, 32, 60, 60} {
+	for _, seconds := range []int{1, 2, 4, 8, 16, 32, 60, 60} {
 		r = r.givenUp(0, now)
-		now = now.Add(seconds * time.Second)
+		now = now.Add(time.Duration(seconds) * time.Second)
 		assert.Zero(t, r.withReport(listed, false, now.Add(-1)).awaited)
 		assert.Zero(t, r.withReport(report{inTouch: 1, loading: 1}, false, now).awaited)
 		r = r.withReport(listed, false, now)

@@ -28,7 +28,8 @@ type report struct {
 	runID      string // It is new after each start.
 	started    time.Time
 	appendOnly bool
-	promoted   bool // The server has been a replica since its start, and so has the data of its former primary.
+	fileSize   int64 // It is that of the append-only file, in bytes.
+	promoted   bool  // The server has been a replica since its start, and so has the data of its former primary.
 
 	policy         string // It is the maxmemory-policy, or "" if that is unknown.
 	hasMemoryLimit bool
@@ -65,6 +66,7 @@ func parseReport(info string, now time.Time) report {
 		isPrimary:      field(info, "role") == "master",
 		inCluster:      field(info, "cluster_enabled") == "1",
 	}
+	r.fileSize, _ = strconv.ParseInt(field(info, "aof_current_size"), 10, 64) // It is missing without that file.
 	if seconds, err := strconv.Atoi(field(info, "uptime_in_seconds")); err == nil {
 		r.started = now.Add(-time.Duration(max(seconds-1, 0)) * time.Second) // Redis subtracts whole seconds of its clock.
 	}

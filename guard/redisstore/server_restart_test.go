@@ -25,7 +25,7 @@ func restartPause(t *testing.T, s *redisstore.Store, ttl time.Duration) time.Dur
 	r.TTL = ttl
 	_, err := s.Acquire(t.Context(), r)
 	require.ErrorIs(t, err, guard.ErrUnavailable)
-	require.ErrorContains(t, err, "restarted without an append-only file")
+	require.ErrorContains(t, err, "restarted without its append-only file")
 	require.Regexp(t, `nothing is granted for \w+s more`, err.Error())
 	require.False(t, retry.IsPermanent(err))
 	var pause interface{ RetryAfter() time.Duration }
@@ -76,6 +76,34 @@ func TestARestartWithAnAppendOnlyFileCausesNoPause(t *testing.T) {
 	acquire(t, s, request("before"))
 	server.Restart()
 	acquire(t, s, request("after"))
+}
+
+func TestAServerThatHasLostItsAppendOnlyFileCausesThePause(t *testing.T) {
+	t.Parallel()
+	servers := redistest.Nodes(t, 2, "--appendonly", "yes")
+	for range 3 {
+		acquire(t, newStore(t, servers[0].Client(t)), request(newOwner()))
+	}
+	p := redistest.NewProxy(t, servers[0].Addr())
+	s := newStore(t, p.Client(t))
+	acquire(t, s, request("before"))
+	p.Retarget(servers[1].Addr())
+	p.Reset()
+	restartPause(t, s, time.Second)
+}
+
+// A standby is only refused until the restart.
+func TestAnyAnswerLetsAStoreRecognizeARestart(t *testing.T) {
+	t.Parallel()
+	server := redistest.Start(t)
+	held := acquire(t, newStore(t, server.Client(t)), request("x"))
+	standby, reader := newStore(t, server.Client(t), redisstore.Replicas(0)), newStore(t, server.Client(t))
+	refused(t, standby, request("x"))
+	_, err := reader.Load(t.Context(), held)
+	require.NoError(t, err)
+	server.Restart()
+	restartPause(t, standby, time.Second)
+	restartPause(t, reader, time.Second)
 }
 
 // From Redis 7.0 on, such a primary reports a former replication history, as a promoted replica does.

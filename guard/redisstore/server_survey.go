@@ -2,6 +2,7 @@ package redisstore
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -107,6 +108,16 @@ func (e *engine) factsForAnswer(ctx context.Context, s *server, name string, sen
 	return s.known(), nil
 }
 
+// noteAnswer is for an answer that needs no facts. The store still has to know the server, to recognize its restart.
+func (e *engine) noteAnswer(ctx context.Context, name string) {
+	s := e.serverOf(name)
+	if s.known().surveyed.IsZero() { // In the background it would make the next request open a second connection.
+		_, _ = e.surveyNow(ctx, s, name) // The answer stands in any case.
+		return
+	}
+	e.surveyIfDue(s, name, time.Now())
+}
+
 // surveyIfDue starts a survey in the background if the facts are old.
 func (e *engine) surveyIfDue(s *server, name string, now time.Time) {
 	if f := s.known(); now.Sub(f.surveyed) > f.surveyInterval(now) {
@@ -116,6 +127,8 @@ func (e *engine) surveyIfDue(s *server, name string, now time.Time) {
 
 // surveyNow returns the facts of a survey that has begun after the call.
 func (e *engine) surveyNow(ctx context.Context, s *server, name string) (*facts, error) {
+	ctx, cancel := beforeDeadline(ctx, name)
+	defer cancel()
 	asked := time.Now()
 	for {
 		running := e.startSurvey(s, name)
@@ -132,6 +145,26 @@ func (e *engine) surveyNow(ctx context.Context, s *server, name string) (*facts,
 		}
 	}
 }
+
+// beforeDeadline is for a step that follows an answer. It ends just before ctx, with an error that makes a Try ask again.
+// On a slow link, the first request of a process would otherwise leave no time for that step.
+func beforeDeadline(ctx context.Context, name string) (context.Context, context.CancelFunc) {
+	deadline, limited := ctx.Deadline()
+	if !limited {
+		return ctx, func() {}
+	}
+	lead := min(time.Until(deadline)/4, 50*time.Millisecond)
+	return context.WithDeadlineCause(ctx, deadline.Add(-lead), unavailable(name, unverifiedError{}, false))
+}
+
+type unverifiedError struct{}
+
+func (unverifiedError) Error() string {
+	return "the server has answered, but no time was left to check it and its replicas"
+}
+
+// Delayed makes a Try ask again, see [guard.Store].
+func (unverifiedError) Delayed() bool { return true }
 
 // startSurvey returns the survey that is under way, or a new one. It belongs to no caller, and ends within 10 s.
 func (e *engine) startSurvey(s *server, name string) *survey {
@@ -154,6 +187,9 @@ func (e *engine) startSurvey(s *server, name string) *survey {
 	return running
 }
 
+// errLoading is for a server that has been restarted since its answer. Its INFO does not show yet what it has kept.
+var errLoading = errors.New("the server is loading its data")
+
 // readFacts keeps the last report if the server withholds INFO. A server that has never answered it is used without one.
 func (e *engine) readFacts(s *server, name string) error {
 	began := time.Now()
@@ -163,6 +199,9 @@ func (e *engine) readFacts(s *server, name string) error {
 	}
 	count := dials.Count()
 	info, err := e.serverInfo(background, name)
+	if field(info, "loading") == "1" {
+		err = errLoading
+	}
 	if err != nil && s.known().answered && !withholds(err) {
 		return err
 	}

@@ -56,7 +56,7 @@ type claim struct {
 	keep        time.Duration
 	request, id string
 	lock        *guard.Lock
-	trip        time.Duration // Acquiring the lock took this long. That is a second at most, since it does not wait.
+	trip        time.Duration // Acquiring the lock took this long, counted up to a second. More than that is no sign of distance.
 
 	done func() // It ends the tracking of ctx, which lasts until the outcome is stored.
 }
@@ -97,7 +97,7 @@ func (c *claim) begin(locks *guard.Guard) (*response, error) {
 	c.ctx, c.done = context.WithoutCancel(tracked), done
 	asked := time.Now()
 	c.lock, err = guard.Acquire(c.ctx, c.name)
-	c.trip = time.Since(asked)
+	c.trip = min(time.Since(asked), time.Second)
 	if err == nil {
 		return c.beginLocked()
 	}
