@@ -20,7 +20,11 @@ func (s *Store) Acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 		return guard.Lease{}, err
 	}
 	s.pinTrace(&r)
+	began := time.Now()
 	l, err := s.acquireIfFit(ctx, r)
+	if errors.Is(err, unverifiedError{}) && time.Since(began) > r.TTL { // More time would not have helped.
+		err = fmt.Errorf("%w; it was also later than the TTL of %v allows", err, r.TTL)
+	}
 	if err != nil && s.late.Has(r.Owner) {
 		err = storekit.MaybeGranted(err)
 	}

@@ -92,15 +92,18 @@ func (s *subscription) closeLocked() {
 	go func() { _ = storekit.Call(lane.Panicked, s.ps.Close) }() // ends run; it waits for a connection being set up, which nobody else must
 }
 
+// subscribing is the context of the calls that can open a connection.
+var subscribing = lane.ForSubscription(background)
+
 // run receives until the subscription is closed or refused.
 func (s *subscription) run() {
 	pinged := false
 	pause := 10 * time.Millisecond
-	err := s.ps.Subscribe(background, s.name)
+	err := s.ps.Subscribe(subscribing, s.name)
 	for {
 		var msg any
 		if err == nil {
-			msg, err = s.ps.ReceiveTimeout(background, s.wakes.pingAfter)
+			msg, err = s.ps.ReceiveTimeout(subscribing, s.wakes.pingAfter)
 		}
 		if err != nil {
 			if s.over(err) {
@@ -108,7 +111,7 @@ func (s *subscription) run() {
 			}
 			if lane.IsTimeout(err) && !pinged {
 				pinged = true
-				err = s.ps.Ping(background)
+				err = s.ps.Ping(subscribing)
 				continue
 			}
 			s.wakes.lose(s)
@@ -137,7 +140,7 @@ func (s *subscription) reconnect(cause error) error {
 	}
 	_ = s.ps.Close() // It may be closed already.
 	s.replace()
-	return s.ps.Subscribe(background, s.name)
+	return s.ps.Subscribe(subscribing, s.name)
 }
 
 // replace defers its unlock, since deny needs the mutex after a panic of the client.

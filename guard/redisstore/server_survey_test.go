@@ -37,6 +37,15 @@ func TestAServerWithoutReplicasGetsOneInfoAndNoOtherRequest(t *testing.T) {
 	assert.Equal(t, map[string]int64{"evalsha": 20}, p.Commands())
 }
 
+func TestASubscriptionCausesNoSurvey(t *testing.T) {
+	t.Parallel()
+	s, p := surveyed(t)
+	p.ResetCommands()
+	queued(t, s, request("first"))
+	acquire(t, s, request("x"))
+	assert.Zero(t, p.Commands()["info"])
+}
+
 func TestABusyStoreSurveysInTheBackground(t *testing.T) {
 	t.Parallel()
 	s, p := surveyed(t)

@@ -33,7 +33,14 @@ func (l *Lanes) Dials(key string) (Dials, error) {
 	return &poolWatch{rdb: l.rdb}, nil
 }
 
-// dialHook counts the connections that a client has opened, for the program too.
+type subscriptionKey struct{}
+
+// ForSubscription marks the context of a subscription, whose connection never carries a request.
+func ForSubscription(ctx context.Context) context.Context {
+	return context.WithValue(ctx, subscriptionKey{}, true)
+}
+
+// dialHook counts the connections that a client has opened, for the program too, except those of [ForSubscription].
 type dialHook struct {
 	install sync.Once
 	dials   atomic.Int64
@@ -52,7 +59,7 @@ func (h *dialHook) Count() int64 { return h.dials.Load() }
 func (h *dialHook) DialHook(next redis.DialHook) redis.DialHook {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := next(ctx, network, addr)
-		if err == nil {
+		if err == nil && ctx.Value(subscriptionKey{}) == nil {
 			h.dials.Add(1)
 		}
 		return conn, err

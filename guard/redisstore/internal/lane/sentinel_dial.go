@@ -25,6 +25,7 @@ import (
 type sentinelHook struct {
 	searchLimit time.Duration             // A search for a Sentinel waits for a dial and a login of each.
 	searchUntil atomic.Pointer[time.Time] // A search may be under way until then.
+	dialing     atomic.Int32              // This many dials of the pools are under way.
 }
 
 var sentinelHooks perClient[redis.Client, *sentinelHook]
@@ -54,6 +55,8 @@ func (h *sentinelHook) DialHook(next redis.DialHook) redis.DialHook {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
+		h.dialing.Add(1)
+		defer h.dialing.Add(-1)
 		return dialUntil(ctx, minLookup, func() (net.Conn, error) {
 			patient, done := h.newPatientContext(ctx)
 			defer done()
