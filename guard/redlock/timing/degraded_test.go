@@ -49,6 +49,7 @@ func TestASaveDoesNotStartTheGraceAgain(t *testing.T) {
 		eventually(t, "asked", func() bool { return ns[0].CommandStats()["lastsave"] > 0 })
 		return ns[0].CommandStats()["info"]
 	}
+	lock()                  // A store reads INFO after its first answer.
 	time.Sleep(time.Second) // the last save is in whole seconds, too
 	assert.Zero(t, lock())
 	for _, n := range ns {
