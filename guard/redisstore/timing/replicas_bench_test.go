@@ -16,26 +16,33 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
-// BenchmarkReplicas fails unless 64 names reach half their rate with Replicas(1). Both sides take
-// turns on one primary with a replica, and the figures are medians:
+// BenchmarkReplicas fails unless 64 names reach half the rate of Replicas(0), both with Replicas(1) and without options.
+// The sides take turns on one primary with a replica, and the figures are medians:
 //
 //	go test ./guard/redisstore/timing -run '^$' -bench Replicas -benchtime 5x
 func BenchmarkReplicas(b *testing.B) {
 	primary := redistest.Start(b)
 	redistest.Replica(b, primary)
-	store, err := redisstore.New(primary.Client(b), redisstore.Replicas(1))
-	require.NoError(b, err)
-	confirmed, err := guard.New(store)
-	require.NoError(b, err)
-	plain := newGuard(b, primary.Client(b))
-	callRate(b, plain) // The first calls open connections and load scripts.
-	callRate(b, confirmed)
-	require.Positive(b, primary.CommandStats()["wait"])
+	open := func(waits bool, opts ...redisstore.Option) *guard.Guard {
+		store, err := redisstore.New(primary.Client(b), opts...)
+		require.NoError(b, err)
+		g, err := guard.New(store)
+		require.NoError(b, err)
+		primary.ResetStats()
+		callRate(b, g) // The first calls open connections and load scripts.
+		require.Equal(b, waits, primary.CommandStats()["wait"] > 0)
+		return g
+	}
+	plain, confirmed, byDefault := open(false, redisstore.Replicas(0)), open(true, redisstore.Replicas(1)), open(true)
 
-	var without, with []float64
+	var without, with, found []float64
 	for b.Loop() {
 		without, with = append(without, callRate(b, plain)), append(with, callRate(b, confirmed))
+		found = append(found, callRate(b, byDefault))
 	}
+	defaultRatio := medianOf(found) / medianOf(without)
+	b.ReportMetric(defaultRatio, "default-ratio")
+	assert.GreaterOrEqual(b, defaultRatio, 0.5, "calls/s without options: %.0f, without waiting: %.0f", found, without)
 	ratio := medianOf(with) / medianOf(without)
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(medianOf(without), "plain-calls/s")
