@@ -186,7 +186,7 @@ func (s Setting) Open(t testing.TB) *World {
 // Store is how clients of a side reach the service. Those of one side share calls.
 func (w *World) Store(side int) client.Store {
 	s := client.Store{Kind: client.Single, Via: map[string]string{}, Grace: w.announce, OneServer: side == 1 && w.masters == nil}
-	s.MaxTTL = time.Second // This sets the restart grace, and without one the pause after a restart.
+	s.MaxTTL = time.Second               // This sets the restart grace, and without one the pause after a restart.
 	for i, link := range w.sides[side] { // of a pair there is one, which leads to the primary
 		addr := w.Servers[i].Addr()
 		s.Addrs = append(s.Addrs, addr)
