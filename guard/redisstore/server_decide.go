@@ -3,6 +3,7 @@ package redisstore
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -203,5 +204,9 @@ func (r roster) isBack(w lane.Wait) bool { return r.demanded < r.awaited && w.Go
 
 // refusesCommand reports whether an ACL, a server or a proxy does not allow the command that has failed with err.
 func refusesCommand(err error) bool {
-	return lane.IsServerError(err) && (redis.IsPermissionError(err) || hasCode(err, unsupportedCodes) || hasCode(err, []string{"nsupported command"}))
+	if !lane.IsServerError(err) {
+		return false
+	}
+	isUnknownToProxy := strings.Contains(err.Error(), "nsupported command")
+	return redis.IsPermissionError(err) || hasCode(err, unsupportedCodes) || isUnknownToProxy
 }
