@@ -118,3 +118,28 @@ func awaitSilence(t *testing.T, n *recorder, q guard.Store) {
 	take(t, q, "silence", "silence", time.Minute)
 	time.Sleep(2 * time.Second)
 }
+
+// A minority may have granted a higher token too late to count. It answered first when the owner asked again, and a
+// write-back then replaced the token of a lease that the caller already had.
+func TestAskingAgainKeepsTheTokenAlthoughItsMajorityIsLate(t *testing.T) {
+	for name, queues := range map[string]bool{"no wait": false, "waiter": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				defer settle()
+				nodes, q := newRecorders(t)
+				raiseLastToken(t, nodes[2].Store, 10_000_000)
+				nodes[2].delay("acquire", moment)
+				r := guard.Request{Name: "x", Owner: "a", Label: "a", TTL: time.Minute, Queue: queues}
+				first, err := q.Acquire(t.Context(), r)
+				require.NoError(t, err)
+
+				nodes[1].delay("acquire", 500*time.Millisecond)
+				for range 2 {
+					again, err := q.Acquire(t.Context(), r)
+					require.NoError(t, err)
+					assert.Equal(t, first.Token, again.Token)
+				}
+			})
+		})
+	}
+}
