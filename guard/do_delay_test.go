@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/waitlimit"
 )
 
 // delayError is an outage that says whether it is a delay.
@@ -45,6 +46,54 @@ func TestTryOutlastsADelayOfTheStore(t *testing.T) {
 		}
 		calls.Wait()
 	})
+}
+
+// A busy machine can hold an answer up until the limit has passed.
+func TestTryOutlastsADelayThatIsReportedAtItsLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := delaying(2*time.Second, delayError{true})
+		answer := store.acquire
+		store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+			time.Sleep(1100 * time.Millisecond)
+			return answer(ctx, r)
+		}
+		ran, err := guard.Try(t.Context(), newGuard(t, store).Name("x"), func(context.Context) error { return nil })
+		require.NoError(t, err)
+		assert.True(t, ran)
+	})
+}
+
+func TestAStoreLearnsOnlyOfALimitThatShowsAnOutage(t *testing.T) {
+	for name, tc := range map[string]struct {
+		option guard.Option
+		want   time.Duration // It is 0 if the store learns of no limit.
+	}{
+		"no wait":         {guard.NoWait(), time.Second},
+		"a wait":          {guard.Wait(5 * time.Second), 5 * time.Second},
+		"a short wait":    {guard.Wait(time.Second - 1), 0},
+		"only a deadline": {guard.TTL(time.Minute), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var got time.Duration
+				store := newFaults()
+				store.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+					if limit, ok := waitlimit.From(ctx); ok {
+						got = time.Until(limit)
+					}
+					return store.Store.Acquire(ctx, r)
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				require.NoError(t, guard.Do(ctx, newGuard(t, store, tc.option).Name("x"), func(work context.Context) error {
+					_, inherited := waitlimit.From(work)
+					assert.False(t, inherited, "the requests of the work have limits of their own")
+					return nil
+				}))
+				assert.Equal(t, tc.want, got)
+			})
+		})
+	}
 }
 
 func TestTryWaitsForNoHolderAfterADelay(t *testing.T) {

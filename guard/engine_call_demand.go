@@ -99,6 +99,9 @@ func (d *demand) givesUpAfter(answer error) bool {
 	return !waits || d.settledBy(answer)
 }
 
+// isExtendedBy reports whether answer gives d the delayLimit in place of the tryLimit.
+func (d *demand) isExtendedBy(answer error) bool { return d.wait == 0 && isDelay(answer) }
+
 // isDelay reports whether the store has answered that it will grant again in a moment, see [Store].
 func isDelay(answer error) bool {
 	var failure interface{ Delayed() bool }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
+	"github.com/holdfast-go/holdfast/guard/internal/waitlimit"
 )
 
 // This file is the life of a call whose lock is free, from top to bottom: the call enters the name, asks the store,
@@ -129,8 +130,12 @@ func (c *call) ask(asked renew.Moment) (err error) {
 	g, ctx := c.guard, c.work
 	got := grant{asked: c.request("")}
 	if c.wait >= 0 { // Only package context can give a deadline to the contexts that a store derives from this one.
+		limit := c.began.Add(c.storeTimeout())
+		if c.storeTimeout() >= tryLimit { // A shorter one may end during a healthy request.
+			ctx = waitlimit.With(ctx, limit)
+		}
 		var stop context.CancelFunc
-		ctx, stop = context.WithDeadlineCause(ctx, c.began.Add(c.storeTimeout()), errOver)
+		ctx, stop = context.WithDeadlineCause(ctx, limit, errOver)
 		defer stop()
 	}
 	c.attempts++

@@ -30,6 +30,7 @@ func (c *call) settleFirst(ctx context.Context, got grant, answer error) (err er
 	if held, refused := errors.AsType[*HeldError](answer); refused {
 		c.waitForKeeper(held)
 	}
+	hasTimeLeft := ctx.Err() == nil || c.isExtendedBy(answer)
 	switch {
 	case answer == nil && !barred:
 		q.grant(c, got)
@@ -39,7 +40,7 @@ func (c *call) settleFirst(ctx context.Context, got grant, answer error) (err er
 		err = c.closedError()
 	case barred:
 		err = c.closedError()
-	case ctx.Err() == nil && shouldAskAgain(answer) && !c.givesUpAfter(answer):
+	case hasTimeLeft && shouldAskAgain(answer) && !c.givesUpAfter(answer):
 		q.add(c, requestCount{}, true)
 	case isContextError(ctx, answer):
 		err = q.waitError(&c.demand, nil, false)

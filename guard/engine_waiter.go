@@ -37,7 +37,7 @@ func (w *waiter) isFirst() bool  { return w.position == w.queue.waiting.Front() 
 // advance does what is due. It returns the error that ends the wait, or else when to call it again. That is
 // zero if w will be notified. It unlocks Guard.mu while a retry policy runs, so others may end the wait meanwhile.
 func (w *waiter) advance() (next time.Time, err error) {
-	if w.wait == 0 && isDelay(w.queue.storeAnswer()) {
+	if w.isExtendedBy(w.queue.storeAnswer()) {
 		w.delayed = true
 	}
 	limit := w.waitLimit()

@@ -64,7 +64,7 @@ func (e *engine) sendBarrier(ctx context.Context, s *server, name string) error 
 	if before.replicas.awaited == 0 {
 		return nil
 	}
-	limited, cancel := beforeDeadline(ctx, name)
+	limited, cancel := beforeWaitLimit(ctx, name)
 	defer cancel()
 	r, err := e.exchange(limited, &e.access.barrier, name, e.barrierRequest(name, before.replicas.awaited))
 	if err != nil {

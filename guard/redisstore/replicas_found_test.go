@@ -125,6 +125,34 @@ func TestAFirstTryHasTimeForTheStepsThatFollowItsAnswer(t *testing.T) {
 	}
 }
 
+// The store used to end these steps just before any deadline, and to report that as an outage.
+func TestADeadlineInTheStepsThatFollowAnAnswerIsNoOutage(t *testing.T) {
+	t.Parallel()
+	primary, _ := replicatedPair(t)
+	load(t, primary.Client(t))
+	for verb, call := range map[string]func(context.Context, guard.Name) error{
+		"Do": func(ctx context.Context, n guard.Name) error { return guard.Do(ctx, n, nothing) },
+		"Try": func(ctx context.Context, n guard.Name) error {
+			_, err := guard.Try(ctx, n, nothing)
+			return err
+		},
+	} {
+		for _, command := range []string{"INFO", "WAIT"} {
+			t.Run(verb+"/"+command, func(t *testing.T) {
+				p := redistest.NewProxy(t, primary.Addr())
+				slow, s := p.HoldReply(redistest.Match{Command: command, Times: -1}), newStore(t, p.Client(t))
+				defer slow.End()
+				redisstore.PostponeChecks(s)
+				ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond) // Less than 250 ms of silence shows no outage.
+				defer cancel()
+				err := call(ctx, newGuardOn(t, s).Name(verb, command))
+				require.ErrorIs(t, err, context.DeadlineExceeded)
+				assert.NotErrorIs(t, err, guard.ErrUnavailable)
+			})
+		}
+	}
+}
+
 func TestIdempotentOutlastsTheDemandForAReplica(t *testing.T) {
 	t.Parallel()
 	primary, replica := replicatedPair(t)

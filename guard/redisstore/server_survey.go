@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/guard/internal/waitlimit"
 	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
 )
 
@@ -127,7 +128,7 @@ func (e *engine) surveyIfDue(s *server, name string, now time.Time) {
 
 // surveyNow returns the facts of a survey that has begun after the call.
 func (e *engine) surveyNow(ctx context.Context, s *server, name string) (*facts, error) {
-	ctx, cancel := beforeDeadline(ctx, name)
+	ctx, cancel := beforeWaitLimit(ctx, name)
 	defer cancel()
 	asked := time.Now()
 	for {
@@ -146,15 +147,17 @@ func (e *engine) surveyNow(ctx context.Context, s *server, name string) (*facts,
 	}
 }
 
-// beforeDeadline is for a step that follows an answer. It ends just before ctx, with an error that makes a Try ask again.
-// On a slow link, the first request of a process would otherwise leave no time for that step.
-func beforeDeadline(ctx context.Context, name string) (context.Context, context.CancelFunc) {
-	deadline, limited := ctx.Deadline()
+// limitLead lets the error of [beforeWaitLimit] pass through a Redlock before the Guard gives the request up.
+const limitLead = 50 * time.Millisecond
+
+// beforeWaitLimit is for a step that follows an answer. It ends just before the Guard's own limit, with an error that makes
+// a Try ask again. On a slow link, the first request of a process would otherwise leave no time for that step.
+func beforeWaitLimit(ctx context.Context, name string) (context.Context, context.CancelFunc) {
+	limit, limited := waitlimit.From(ctx)
 	if !limited {
 		return ctx, func() {}
 	}
-	lead := min(time.Until(deadline)/4, 50*time.Millisecond)
-	return context.WithDeadlineCause(ctx, deadline.Add(-lead), unavailable(name, unverifiedError{}, false))
+	return context.WithDeadlineCause(ctx, limit.Add(-limitLead), unavailable(name, unverifiedError{}, false))
 }
 
 type unverifiedError struct{}
