@@ -67,7 +67,7 @@ try_package() (
 	rm -rf "$name"
 	mkdir "$name"
 	cd "$name"
-	printf 'module service\n\ngo 1.26.0\n\nrequire (\n%s\n)\n' "$(floors)" >go.mod
+	printf 'module service\n\ngo 1.27.0\n\nrequire (\n%s\n)\n' "$(floors)" >go.mod
 	for fixture; do cp "$fixtures/$fixture" .; done
 	go get "$module/$package@$version" 2>get.log || fail "$(cat get.log)"
 	if grep '^go: upgraded' get.log; then fail "adding $name upgrades a service; see $fixtures/floors.txt"; fi

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Tests a copy of each public module with the newest release of each dependency. go.mod
-# asks for the oldest that will do.
+# Tests a copy of each public module with the newest release of each dependency. Those may have
+# appeared since go.mod was last raised.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . .ci/lib.sh
@@ -26,9 +26,8 @@ cd ../zkstore
 go get github.com/go-zookeeper/zk@latest
 test_upgraded
 
-# gin-contrib/gzip, which only the tests use, stays, because its newer releases need a newer Go.
 cd ../../middleware/ginguard
-go get github.com/gin-gonic/gin@latest
+go get github.com/gin-gonic/gin@latest github.com/gin-contrib/gzip@latest
 test_upgraded
 
 cd ../echoguard

@@ -7,7 +7,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 . .ci/lib.sh
 
 # Any newer release may find more, so an upgrade is a commit of its own.
-golangci=github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+golangci=github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.16.0
 
 suites='^Test(Contract|Verbs|Fleet|Backend)$' # These tests run the suites of guardtest.
 

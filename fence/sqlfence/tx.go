@@ -39,7 +39,7 @@ type PgxTx[R any] interface {
 	Commit(ctx context.Context) error
 }
 
-// RaisePgx is [Fence.Raise] for a transaction of pgx 5.7 or newer. f must be for [Postgres].
+// RaisePgx is [Fence.Raise] for a transaction of pgx 5. f must be for [Postgres].
 //
 //	err := sqlfence.RaisePgx(ctx, fences, tx)
 func RaisePgx[R interface{ Scan(dest ...any) error }](ctx context.Context, f *Fence, tx PgxTx[R]) error {

@@ -1,11 +1,9 @@
 module github.com/holdfast-go/holdfast/guard/zkstore
 
-go 1.26.0
+go 1.27.0
 
 replace github.com/holdfast-go/holdfast => ../..
 
-// These are the oldest releases that will do, because each becomes a minimum for every user.
-// The indirect ones are those that the main module requires.
 require (
 	// The store takes the user's connection, so it needs the client that programs already have. This is
 	// the successor that the author of samuel/go-zookeeper names, and it has no dependencies. Its last
@@ -13,14 +11,12 @@ require (
 	github.com/go-zookeeper/zk v1.0.4
 	// Users get this version, since replace applies only in this repository. "make pin" moves it.
 	github.com/holdfast-go/holdfast v0.0.0-20270105183119-15e0146983be
-	github.com/stretchr/testify v1.11.1
+	github.com/stretchr/testify v1.12.1
 )
 
 require (
 	github.com/cenkalti/backoff/v4 v4.3.0 // indirect
-	github.com/davecgh/go-spew v1.1.1 // indirect
-	github.com/pmezard/go-difflib v1.0.0 // indirect
 	github.com/robfig/cron/v3 v3.0.1 // indirect
-	golang.org/x/sys v0.48.0 // indirect
-	gopkg.in/yaml.v3 v3.0.1 // indirect
+	go.yaml.in/yaml/v3 v3.0.6 // indirect
+	golang.org/x/sys v0.51.0 // indirect
 )

@@ -15,7 +15,7 @@ import (
 func TestABuildErrorInAProgramThatTheTestBuildsDoesNotCount(t *testing.T) {
 	root := t.TempDir()
 	require.NoError(t, os.CopyFS(root, fstest.MapFS{
-		"go.mod":      {Data: []byte("module standin\ngo 1.26\n")},
+		"go.mod":      {Data: []byte("module standin\ngo 1.27\n")},
 		"cmd/main.go": {Data: []byte("package main\n\nfunc main() { println(1 + 2) }\n")},
 		"a_test.go": {Data: []byte(`package standin
 

@@ -101,7 +101,7 @@ func TestOnlyATestThatBeginsToFailNoticesAMutant(t *testing.T) {
 	t.Setenv(tier.EnvLong, "")
 	root := t.TempDir()
 	require.NoError(t, os.CopyFS(root, fstest.MapFS{
-		"go.mod": {Data: []byte("module standin\ngo 1.26\n")}, "script.txt": {Data: []byte("one two")},
+		"go.mod": {Data: []byte("module standin\ngo 1.27\n")}, "script.txt": {Data: []byte("one two")},
 		"a.go": {Data: []byte(standIn)}, "a_test.go": {Data: []byte(standInTest)},
 	}))
 	const broken = "a.go\n- a + b\n+ a - b"

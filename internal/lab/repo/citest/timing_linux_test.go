@@ -43,7 +43,7 @@ func BenchmarkAny(b *testing.B) {}
 func TestATimingPackageNeedsTheVariableForItsTestsButNotForItsBenchmarks(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, fstest.MapFS{
-		"go.mod":         {Data: []byte("module github.com/holdfast-go/holdfast\ngo 1.26\n")},
+		"go.mod":         {Data: []byte("module github.com/holdfast-go/holdfast\ngo 1.27\n")},
 		"timing_test.go": {Data: []byte(timingPackage)},
 	}))
 	require.NoError(t, os.CopyFS(dir+"/internal/testenv", os.DirFS(realRepository(t)+"/internal/testenv")))
