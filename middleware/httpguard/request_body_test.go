@@ -77,7 +77,11 @@ func connect(t *testing.T, h http.Handler) func(request string) (net.Conn, wire)
 	s := &http.Server{Handler: h, ReadTimeout: time.Second, WriteTimeout: 20 * time.Second}
 	p := make(pipes)
 	go func() { _ = s.Serve(p) }()
-	t.Cleanup(func() { close(p); _ = s.Close() })
+	t.Cleanup(func() {
+		close(p)
+		_ = s.Close()
+		synctest.Sleep(time.Second) // The server lingers for half of that on a connection whose body is incomplete.
+	})
 	return func(request string) (net.Conn, wire) {
 		client, server := net.Pipe()
 		p <- server
