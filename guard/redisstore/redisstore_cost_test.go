@@ -4,11 +4,9 @@ import (
 	"context"
 	"math"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -44,10 +42,7 @@ func TestAnUncontendedCallIsTwoRoundTrips(t *testing.T) {
 func TestAnUncontendedCallAllocatesLittle(t *testing.T) {
 	rdb := redistest.Start(t).Client(t, redistest.Unhurried)
 	g := newGuard(t, rdb)
-	name, limit := g.Name("x"), 16.0
-	if !strings.HasPrefix(redis.Version(), "9.22.") {
-		limit += 4 // go-redis 9.24 allocates twice more for each command.
-	}
+	name, limit := g.Name("x"), 20.0
 	for how, ctx := range map[string]context.Context{"background": context.Background(), "cancellable": t.Context()} {
 		allocs := math.Inf(1)
 		for range 200 { // others allocate too, and the race detector empties pools

@@ -126,7 +126,7 @@ func TestTryAfterIdleConnectionsWereClosed(t *testing.T) {
 	require.True(t, ran)
 }
 
-// With Replicas, each grant is a pipeline. From go-redis 9.23 on, pipelines have a pool of their own by default.
+// With Replicas, each grant is a pipeline. Pipelines have a pool of their own by default.
 func TestARequestGetsPastTheClosedConnectionsOfThePipelinePool(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)

@@ -58,8 +58,7 @@ func TestEveryRequestOutlivesDeadConnections(t *testing.T) {
 func TestABatchOutlivesTheDeadConnectionsOfThePipelinePool(t *testing.T) {
 	t.Parallel()
 	p := redistest.NewProxy(t, redistest.Start(t).Addr())
-	// A buffer size gives go-redis 9.22 the second pool that later releases have by default.
-	rdb := p.Client(t, neverTimesOut, func(o *redis.Options) { o.PipelineReadBufferSize = 32 << 10 })
+	rdb := p.Client(t, neverTimesOut)
 	require.NotNil(t, rdb.PoolStats().PipelineStats)
 	redistest.FillPools(t, rdb, 8)
 	p.Forget()

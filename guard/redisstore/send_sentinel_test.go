@@ -122,7 +122,7 @@ func (c *dialCounter) DialHook(next redis.DialHook) redis.DialHook {
 	}
 }
 
-// On go-redis 9.22 such a handshake has no limit, and keeps its slot of the pool.
+// A handshake without a limit would keep its slot of the pool.
 func TestADialToAFrozenPrimaryWithTLSEnds(t *testing.T) {
 	t.Parallel()
 	w := redistest.SentinelTLS(t, 1, 60_000)

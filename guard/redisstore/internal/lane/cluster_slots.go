@@ -21,7 +21,7 @@ const (
 	reloadEvery = time.Second // This is short beside a failover, and spares the other nodes a reload for each failed request.
 
 	// askSourceEvery keeps a map from a Sentinel younger than a minute. go-redis would then begin a reload of its own, which
-	// nobody can end while it dials a lost Sentinel. From version 9.24 on, all other reloads would wait for that one.
+	// nobody can end while it dials a lost Sentinel. All other reloads would wait for that one.
 	askSourceEvery = 30 * time.Second
 )
 

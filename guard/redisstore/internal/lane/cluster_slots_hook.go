@@ -14,7 +14,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
-// This file keeps a silent node from holding up the reloads of a [slotMap]. From go-redis 9.24 on, a client has one reload
+// This file keeps a silent node from holding up the reloads of a [slotMap]. A client of go-redis has one reload
 // at a time, and all others wait for it. That one asks the nodes in turn for CLUSTER SHARDS, and waits up to 25 s for each.
 //
 // Source: ClusterClient.loadState in https://github.com/redis/go-redis/blob/v9.24.1/osscluster.go
@@ -37,15 +37,10 @@ type reloadHook struct {
 
 var hookedNodes perClient[redis.Client, *reloadHook]
 
-// reloadsAreShared is false for versions whose reloads do not wait for each other.
-func reloadsAreShared() bool { return redis.Version() >= "9.24" }
-
 // install has to precede the trouble, because go-redis may begin a reload by itself.
 func (h *reloadHook) install(cluster *redis.ClusterClient) {
-	if reloadsAreShared() {
-		cluster.OnNewNode(h.addTo)
-		h.addToKnownNodes(cluster)
-	}
+	cluster.OnNewNode(h.addTo)
+	h.addToKnownNodes(cluster)
 }
 
 // addToKnownNodes reports whether the client has a map of slots. That map lacks the nodes that are down.
@@ -63,7 +58,7 @@ func (h *reloadHook) addTo(node *redis.Client) {
 
 // hurry limits the questions until done is called. It leaves the first load alone, which has no map to fall back on.
 func (h *reloadHook) hurry(cluster *redis.ClusterClient) (done func()) {
-	if !reloadsAreShared() || !h.addToKnownNodes(cluster) {
+	if !h.addToKnownNodes(cluster) {
 		return func() {}
 	}
 	h.waiting.Add(1)

@@ -22,9 +22,34 @@ var bothSenders = map[string]func(*testing.T, func()) (*lane, *fakeServer){"call
 func promptLane(t *testing.T, answer func()) (*lane, *fakeServer) {
 	t.Helper()
 	l, s := fakeLane(t, answer)
-	l.quick = l.rdb.(struct{ redis.UniversalClient }).UniversalClient.(*redis.Client)
+	l.quick = redis.NewClient(&redis.Options{Addr: "127.0.0.1:1"})
+	l.quick.AddHook(callersEntrance{s})
+	t.Cleanup(func() { _ = l.quick.Close() })
 	l.took, l.lastAt = 1, time.Now()
 	return l, s
+}
+
+// callersEntrance is the hook of a quick client. It notes the commands on their way to the server.
+type callersEntrance struct{ *fakeServer }
+
+func (e callersEntrance) ProcessHook(redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error { e.enter(ctx, cmd); return nil }
+}
+
+func (e callersEntrance) ProcessPipelineHook(redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return func(ctx context.Context, cmds []redis.Cmder) error { e.enter(ctx, cmds...); return nil }
+}
+
+func (e callersEntrance) enter(ctx context.Context, cmds ...redis.Cmder) {
+	for _, cmd := range cmds {
+		e.ofCallers.Store(cmd, true)
+	}
+	e.serve(ctx, cmds...)
+}
+
+func (s *fakeServer) gotFromCaller(cmd redis.Cmder) bool {
+	_, is := s.ofCallers.Load(cmd)
+	return is
 }
 
 // resume lets a lane go on that was held up with flying = maxWidth.
@@ -66,7 +91,7 @@ func TestWhoSendsABatch(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l, _ := promptLane(t, func() {})
+				l, server := promptLane(t, func() {})
 				l.flying = maxWidth
 				var first *Request
 				for i := range tc.requests {
@@ -79,7 +104,7 @@ func TestWhoSendsABatch(t *testing.T) {
 				}
 				resume(l)
 				idle(t, l)
-				assert.Equal(t, tc.caller, first.cmd.quick)
+				assert.Equal(t, tc.caller, server.gotFromCaller(first.cmd))
 			})
 		})
 	}
@@ -203,7 +228,7 @@ func (c gatedContext) Done() <-chan struct{} {
 func TestAStallEndsTheBatchesOfCallersAndPausesThemOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		thaw := make(chan struct{})
-		l, _ := promptLane(t, func() { <-thaw })
+		l, server := promptLane(t, func() { <-thaw })
 		l.flying = maxWidth
 		_, done := askAll(t, l, 2*maxBatch)
 		resume(l)
@@ -217,7 +242,7 @@ func TestAStallEndsTheBatchesOfCallersAndPausesThemOnce(t *testing.T) {
 		byCaller := func() bool {
 			q := releaseScript.fresh()
 			assert.Equal(t, outcome{true, nil, 0}, <-ask(t.Context(), l, q))
-			return q.cmd.quick
+			return server.gotFromCaller(q.cmd)
 		}
 		time.Sleep(quickPause - time.Nanosecond)
 		assert.False(t, byCaller())

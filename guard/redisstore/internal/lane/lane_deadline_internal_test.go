@@ -27,6 +27,8 @@ type fakeServer struct {
 	sent    []redis.Cmder
 	batches []int           // how many at a time
 	ctx     context.Context // It belongs to the last batch.
+
+	ofCallers sync.Map // It has the commands that came through the quick client of a promptLane.
 }
 
 func (*fakeServer) DialHook(redis.DialHook) redis.DialHook {

@@ -16,10 +16,10 @@ import (
 // This file decides when the dials of a client behind Sentinel end. It works around two faults of go-redis:
 //
 //   - A dial that runs out of time while another searches for a Sentinel discards the one that was found.
-//   - In version 9.22, a TLS handshake ignores its context, and by default has no limit. So dials to a frozen primary
-//     would keep all slots of the pool.
+//   - A dial ignores its context while it waits for such a search, or for a Dialer of the program that has no limit.
+//     Meanwhile it keeps its slot of the pool.
 //
-// Source: masterReplicaDialer and sentinelFailover.MasterAddr in https://github.com/redis/go-redis/blob/v9.22.0/sentinel.go
+// Source: masterReplicaDialer and sentinelFailover.MasterAddr in https://github.com/redis/go-redis/blob/v9.24.1/sentinel.go
 
 // sentinelHook sees the dials of the client's pools, so those of the program too.
 type sentinelHook struct {

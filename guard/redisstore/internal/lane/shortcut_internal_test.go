@@ -2,7 +2,6 @@ package lane
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,17 +12,6 @@ import (
 
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
-
-// A service may create a store on a client that is already in use. Before go-redis 9.22, adding
-// a hook to such a client is a data race, which this test shows under the race detector.
-func TestShortcutCanBeAddedToAClientInUse(t *testing.T) {
-	rdb := redistest.Start(t).Client(t)
-	var users sync.WaitGroup
-	users.Go(func() { assert.NoError(t, rdb.Ping(t.Context()).Err()) })
-	quick := quickClient(rdb)
-	users.Wait()
-	assert.NoError(t, quick.Ping(t.Context()).Err())
-}
 
 // pipelineCounter is a hook of a user that counts the pipelines of the lane.
 type pipelineCounter struct{ atomic.Int32 }

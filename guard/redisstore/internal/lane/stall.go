@@ -139,8 +139,8 @@ func (l *lane) awaitsConnectionLocked() bool {
 	return pool.IdleConns == 0 || l.flying >= int(pool.TotalConns) // A batch may not have taken its connection yet.
 }
 
-// sendsSinglyLocked reports whether a few requests should go one by one. From go-redis 9.23 on, pipelines have a pool
-// of their own, so a batch would dial a stalled server although an ordinary connection is idle.
+// sendsSinglyLocked reports whether a few requests should go one by one. Pipelines have a pool of their own,
+// so a batch would dial a stalled server although an ordinary connection is idle.
 func (l *lane) sendsSinglyLocked() bool {
 	if !l.stall.suspected() || l.awaitsReplicasLocked() {
 		return false

@@ -43,7 +43,7 @@ func sweep(ctx context.Context, node *redis.Client) {
 	}
 	stats := node.PoolStats()
 	ping(stats.IdleConns, node.Process)
-	if stats.PipelineStats != nil { // From go-redis 9.23 on, pipelines have a pool of their own by default.
+	if stats.PipelineStats != nil { // Pipelines have a pool of their own by default.
 		ping(stats.PipelineStats.IdleConns, func(ctx context.Context, cmd redis.Cmder) error {
 			_, err := node.Pipelined(ctx, func(p redis.Pipeliner) error { return p.Process(ctx, cmd) })
 			return err
@@ -51,7 +51,7 @@ func sweep(ctx context.Context, node *redis.Client) {
 	}
 }
 
-// pingResults is a hook that takes the errors of a sweep's pings. From go-redis 9.24 on, a copy of a
+// pingResults is a hook that takes the errors of a sweep's pings. A copy of a
 // client has the application's hooks before this one, and one of them may be a circuit breaker.
 type pingResults struct{ timedOut atomic.Bool }
 
