@@ -23,8 +23,8 @@ func acquire(ctx context.Context, n Name, wait time.Duration, p *plan) (holder *
 	}
 	now := renew.Now()
 	c := &call{
-		demand: demand{guard: n.guard, name: n.name, ctx: ctx, began: now.Time, wait: wait, plan: p},
-		outer:  enclosing(ctx),
+		guard: n.guard, name: n.name, ctx: ctx, began: now.Time, wait: wait, plan: p,
+		outer: enclosing(ctx),
 	}
 	c.observe()
 	if c.observed != nil { // The observers' time must not count as the store's.

@@ -13,7 +13,7 @@ const tracked = "{tracked work}"
 
 // trackWork begins a call that has no lock. Its work is cancelled when any lock around it is lost.
 func trackWork(ctx context.Context, g *Guard) (_ context.Context, done func(), _ error) {
-	c := &call{demand: demand{guard: g, name: tracked, ctx: ctx, began: time.Now(), plan: plainLock}, outer: enclosing(ctx)}
+	c := &call{guard: g, name: tracked, ctx: ctx, began: time.Now(), plan: plainLock, outer: enclosing(ctx)}
 	if !c.track() {
 		c.noteTrouble(ErrClosed)
 		return nil, nil, c.outer.innerError(ErrClosed)

@@ -50,7 +50,7 @@ func TestTheLossOfAnotherLockEndsACall(t *testing.T) {
 // granted is undone, whatever that error is.
 func TestTheCauseOfACancelledCallIsNoAnswerOfTheStore(t *testing.T) {
 	for name, cause := range map[string]error{
-		"control": context.Canceled, "held": &guard.HeldError{State: guard.State{Name: "other"}}, "invalid": guard.ErrInvalid,
+		"control": context.Canceled, "held": &guard.HeldError{Name: "other"}, "invalid": guard.ErrInvalid,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

@@ -67,7 +67,7 @@ func (q *queue) interpret(ctx context.Context, got grant, err error) error {
 		return fmt.Errorf("%w: the answer for %q took %v, longer than its TTL of %v allows", ErrUnavailable, q.name,
 			time.Since(asked).Round(time.Millisecond), got.lease.TTL)
 	case !namesHolder && errors.Is(err, ErrHeld):
-		return &HeldError{State: State{Name: q.name}}
+		return &HeldError{Name: q.name}
 	}
 	return err
 }

@@ -166,8 +166,8 @@ func TestAHolderThatIsSeenLateIsBlamedFromItsGrant(t *testing.T) {
 
 func TestAHolderFromBeforeTheRefusalIsNotBlamed(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		held, reports := refusalFor(time.Second, guard.State{Trace: "present", Clock: guard.Clock{Time: time.Now()}}), make(chan guard.State, 1)
-		reports <- guard.State{Trace: "former", Clock: guard.Clock{Time: time.Now().Add(-time.Millisecond)}}
+		held, reports := refusalFor(time.Second, guard.State{Trace: "present", Time: time.Now()}), make(chan guard.State, 1)
+		reports <- guard.State{Trace: "former", Time: time.Now().Add(-time.Millisecond)}
 		close(reports)
 		held.Holders = reports
 		assert.Equal(t, []blame{{"present", time.Second}}, blamesOf(<-observedCall(t, newGuard(t, answering(held)), "waiter", 0)))

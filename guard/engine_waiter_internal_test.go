@@ -22,8 +22,8 @@ func TestAWaiterStaysInItsSizeClass(t *testing.T) {
 // The waiters of these tests have a demand and a queue, but no call and no store to ask.
 
 var (
-	errNotifyingHolder = &HeldError{State: State{Name: "x", Holder: "rival"}, Wake: make(chan struct{})}
-	errPolledHolder    = &HeldError{State: State{Name: "x", Holder: "rival"}}
+	errNotifyingHolder = &HeldError{Name: "x", Holder: "rival", Wake: make(chan struct{})}
+	errPolledHolder    = &HeldError{Name: "x", Holder: "rival"}
 	errStoreIsDown     = fmt.Errorf("%w: connection refused", ErrUnavailable)
 )
 

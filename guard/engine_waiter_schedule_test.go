@@ -94,7 +94,7 @@ func flapping(wake <-chan struct{}) *faults {
 		if store.acquires.Load()%2 == 0 {
 			return guard.Lease{}, broken()
 		}
-		return guard.Lease{}, &guard.HeldError{State: guard.State{RetryIn: time.Minute}, Wake: wake}
+		return guard.Lease{}, &guard.HeldError{RetryIn: time.Minute, Wake: wake}
 	}
 	return store
 }

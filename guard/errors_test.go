@@ -25,9 +25,9 @@ func TestEveryErrorTellsItsType(t *testing.T) {
 		require.ErrorAs(t, fmt.Errorf("deep: %w", err), &typed)
 		assert.Equal(t, want, typed.ErrorType())
 	}
-	held := &guard.HeldError{State: guard.State{Name: "a", Holder: "web-1", RetryIn: 2 * time.Second}, Waited: time.Second}
+	held := &guard.HeldError{Name: "a", Holder: "web-1", RetryIn: 2 * time.Second, Waited: time.Second}
 	assert.Equal(t, `guard: "a" is held by "web-1", 2s of its lease left, waited 1s`, held.Error())
-	assert.Contains(t, (&guard.HeldError{State: guard.State{Foreign: true}}).Error(), "another program's value")
+	assert.Contains(t, (&guard.HeldError{Foreign: true}).Error(), "another program's value")
 	assert.NotErrorIs(t, held, guard.ErrUnavailable)
 	assert.NotErrorIs(t, guard.ErrUnavailable, guard.ErrHeld)
 }

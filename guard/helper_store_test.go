@@ -153,7 +153,7 @@ type redlockQueue struct {
 func (s *redlockQueue) Acquire(_ context.Context, r guard.Request) (guard.Lease, error) {
 	s.asked.Add(1)
 	s.lastTTL.Store(int64(r.TTL))
-	return guard.Lease{}, &guard.HeldError{State: guard.State{Name: r.Name}, Wake: s.wake}
+	return guard.Lease{}, &guard.HeldError{Name: r.Name, Wake: s.wake}
 }
 
 // noRecords hides the saved values of a store, so a Guard on it writes what older releases do.

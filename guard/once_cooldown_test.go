@@ -116,7 +116,7 @@ func TestACallThatWaitsOutAnOutageSkipsTheRunOfAnotherReplica(t *testing.T) {
 func TestACallThatIsRefusedBeforeAnOutageSkipsThatRun(t *testing.T) {
 	const period = 10 * time.Second
 	bubble(t, func(t *testing.T) {
-		link := &unlucky{Store: memstore.New(), nth: 2, mishap: mishap{broken: true, outage: 2 * period}}
+		link := &unlucky{Store: memstore.New(), nth: 2, broken: true, outage: 2 * period}
 		require.True(t, ranNow(t, newGuard(t, link.Store).Name("job"), period))
 
 		called := time.Now()
@@ -246,7 +246,7 @@ func TestANameWithoutAHolderIsNoRun(t *testing.T) {
 		f := newFaults()
 		f.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
 			if f.acquires.Load() == 1 {
-				return guard.Lease{}, &guard.HeldError{State: guard.State{Name: r.Name, RetryIn: 300 * time.Millisecond}}
+				return guard.Lease{}, &guard.HeldError{Name: r.Name, RetryIn: 300 * time.Millisecond}
 			}
 			return f.Store.Acquire(ctx, r)
 		}

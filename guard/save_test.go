@@ -52,7 +52,7 @@ func TestALeaseWithAnUnconfirmedSaveIsNotPassedOn(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		// The write is the third request, after the acquisition and the read that rules out a record.
-		n := newGuard(t, &unlucky{Store: memstore.New(), mishap: mishap{cancels: true, late: time.Second}, nth: 3, cancel: cancel}).Name("x")
+		n := newGuard(t, &unlucky{Store: memstore.New(), cancels: true, late: time.Second, nth: 3, cancel: cancel}).Name("x")
 		var first sync.WaitGroup
 		first.Go(func() { guard.Do(ctx, n, func(ctx context.Context) error { return guard.Save(ctx, n, time.Hour, 1) }) })
 		synctest.Wait()

@@ -172,7 +172,7 @@ func TestNextAttemptIsNotEarlierThanRetryAfter(t *testing.T) {
 		{"zero", retry.Constant(10 * ms), askedForError(0), 10 * ms},
 		{"negative", retry.Constant(10 * ms), askedForError(-time.Second), 10 * ms},
 		{"a foreign backoff", script(10 * ms), askedForError(time.Second), 1010 * ms},
-		{"not for the lease of a holder", retry.Constant(10 * ms), &guard.HeldError{State: guard.State{RetryIn: time.Hour}}, 10 * ms},
+		{"not for the lease of a holder", retry.Constant(10 * ms), &guard.HeldError{RetryIn: time.Hour}, 10 * ms},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			took(t, tc.want, func(t *testing.T) {

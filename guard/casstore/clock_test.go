@@ -179,7 +179,7 @@ func TestATokenIsNotBelowTheTimeOfTheLastWrite(t *testing.T) {
 		s.locked(func() { s.step = time.Hour })
 		before := use(t, other, "report")
 		s.locked(func() { s.step, s.items = 2*time.Hour, map[string]casstore.Item{} })
-		_ = other.Release(t.Context(), guard.Lease{Request: guard.Request{Name: "report", Owner: "gone"}}) // It creates a new record.
+		_ = other.Release(t.Context(), guard.Lease{Name: "report", Owner: "gone"}) // It creates a new record.
 		assert.Greater(t, acquire(t, paused, "report").Token, before.Token)
 	})
 }

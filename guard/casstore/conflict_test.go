@@ -39,7 +39,7 @@ func TestAReleaseOrBreakThatWasSentTwiceSucceeds(t *testing.T) {
 		"break": func(s *casstore.Store, l guard.Lease) error { return s.Break(context.Background(), l.Name, l.Token) },
 	} {
 		bubble(t, func(t *testing.T, s *server) {
-			b := &resender{client: client{server: s}}
+			b := &resender{server: s}
 			store := open(t, b, casstore.Skew(skew))
 			l := acquire(t, store, "report")
 			b.again.Store(true)
@@ -167,7 +167,7 @@ func TestAStalePeekDoesNotMakeTrySkipAFreeName(t *testing.T) {
 	for trip := 100 * time.Millisecond; trip < 300*time.Millisecond; trip += 10 * time.Millisecond {
 		bubble(t, func(t *testing.T, s *server) {
 			near := open(t, client{server: s})
-			far := lagging{client: client{server: s, before: func(string) error { time.Sleep(trip); return nil }}}
+			far := lagging{server: s, before: func(string) error { time.Sleep(trip); return nil }}
 			use(t, near, "jobs/Report")
 			s.locked(func() { far.old = s.items[frozenKey] })
 			use(t, near, "jobs/Report")

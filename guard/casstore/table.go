@@ -107,7 +107,7 @@ func (t *table) dated(row cas.Row, item Item, now time.Time) cas.Row {
 	if row.Now = now; item.Foreign {
 		row.Holders, row.CoolDown, row.Value, row.Updated = nil, nil, "", now
 		if !item.Until.IsZero() {
-			row.Holders = []*record.Holder{{Foreign: true, Party: record.Party{Label: item.Holder}}}
+			row.Holders = []*record.Holder{{Foreign: true, Label: item.Holder}}
 		}
 	}
 	for _, h := range row.Occupants() {

@@ -64,7 +64,7 @@ func (s *Store) ask(ctx context.Context, when []clientv3.Cmp, look clientv3.Op, 
 			return answer{}, s.explain(ctx, &s.locks.write, err)
 		}
 	}
-	if a.epoch, err = strconv.ParseInt(string(epoch[0].Value), 10, 64); err != nil {
+	if a.epoch, err = strconv.ParseInt(string(epoch[0].GetValue()), 10, 64); err != nil {
 		return answer{}, storekit.Permanent(fmt.Errorf("etcdstore: another program has written the key %s: %w", epochKey, err))
 	}
 	return a, nil

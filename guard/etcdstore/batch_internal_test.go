@@ -49,7 +49,7 @@ func TestBatches(t *testing.T) {
 				res, err := w.commit(t.Context(), kv, name, take(name, fmt.Sprint(i)))
 				if assert.NoError(t, err) && res.Succeeded {
 					granted <- res.Header.GetRevision()
-					assert.Equal(t, under(name)+fmt.Sprint(i), string(res.Responses[1].GetResponseRange().GetKvs()[0].Key))
+					assert.Equal(t, under(name)+fmt.Sprint(i), string(res.Responses[1].GetResponseRange().GetKvs()[0].GetKey()))
 				}
 			})
 		}

@@ -45,8 +45,8 @@ func TestCheckRunsConcurrentlyAndNeedsOnlyTheDocumentedRights(t *testing.T) {
 	left, err := c.Get(t.Context(), "holdfast/", clientv3.WithPrefix())
 	require.NoError(t, err)
 	for _, kv := range left.Kvs {
-		assert.NotContains(t, string(kv.Key), "{", "a lock is left")
-		assert.True(t, kv.Lease != 0 || string(kv.Key) == "holdfast/epoch", "%s never expires", kv.Key)
+		assert.NotContains(t, string(kv.GetKey()), "{", "a lock is left")
+		assert.True(t, kv.GetLease() != 0 || string(kv.GetKey()) == "holdfast/epoch", "%s never expires", kv.GetKey())
 	}
 	assert.Equal(t, node.URL, s.Address())
 	require.ErrorContains(t, etcdstore.New(as("other")).Check(t.Context()), "permission denied")

@@ -46,7 +46,7 @@ func (s *Store) List(ctx context.Context, each func(guard.State) bool) error {
 		if len(keys) == 0 {
 			return true
 		}
-		holder, taken := a.view(nameOf(keys[0].Key), keys).holder()
+		holder, taken := a.view(nameOf(keys[0].GetKey()), keys).holder()
 		keys = nil
 		return !taken || each(holder)
 	}
@@ -56,11 +56,11 @@ func (s *Store) List(ctx context.Context, each func(guard.State) bool) error {
 			return err
 		}
 		for _, kv := range page.GetKvs() {
-			if len(keys) > 0 && nameOf(kv.Key) != nameOf(keys[0].Key) && !tell(page) {
+			if len(keys) > 0 && nameOf(kv.GetKey()) != nameOf(keys[0].GetKey()) && !tell(page) {
 				return nil
 			}
 			keys = append(keys, kv)
-			from = string(kv.Key) + "\x00"
+			from = string(kv.GetKey()) + "\x00"
 		}
 		if !page.GetMore() {
 			tell(page)
@@ -92,7 +92,7 @@ func (s *Store) Break(ctx context.Context, name string, token fence.Token) error
 	}
 	holder, taken := now.holder()
 	if !taken || holder.Places > 0 || token < holder.Token || token >= holder.Token+guard.TokensPerGrant {
-		return lost(guard.Lease{Request: guard.Request{Name: name}, Token: token}, guard.LostGone)
+		return lost(guard.Lease{Name: name, Token: token}, guard.LostGone)
 	}
 	key, same := restKey(name), now.sameRest()
 	if len(now.line) > 0 && now.line[0].token == holder.Token {

@@ -30,14 +30,14 @@ func (s *Store) ListJobs(ctx context.Context, each func(name string, v guard.Sav
 			return err
 		}
 		for keys := range slices.Chunk(page.GetKvs(), namesPerTxn) {
-			from = string(keys[len(keys)-1].Key) + "\x00"
+			from = string(keys[len(keys)-1].GetKey()) + "\x00"
 			found, err := s.possibleJobs(ctx, keys, from)
 			if err != nil {
 				return err
 			}
 			for _, kv := range found {
 				stored, err := parseSaved(kv)
-				if v := stored.current(); err == nil && runs.IsJob(v.Value) && !each(strings.TrimPrefix(string(kv.Key), savedPrefix), v) {
+				if v := stored.current(); err == nil && runs.IsJob(v.Value) && !each(strings.TrimPrefix(string(kv.GetKey()), savedPrefix), v) {
 					return nil
 				}
 			}
@@ -59,14 +59,14 @@ func (s *Store) possibleJobs(ctx context.Context, keys []*mvccpb.KeyValue, end s
 	defer cancel()
 	// One comparison rules out most ranges. Nested transactions repeat each name twice, and etcd
 	// writes them to its log even if they only read.
-	first := keys[0].Key
+	first := keys[0].GetKey()
 	a, err := s.ask(ctx, []clientv3.Cmp{noJob(first).WithRange(end)}, clientv3.OpGet(string(first), clientv3.WithCountOnly()))
 	if err != nil || a.done {
 		return nil, err
 	}
 	reads := make([]clientv3.Op, len(keys))
 	for i, kv := range keys {
-		reads[i] = clientv3.OpTxn([]clientv3.Cmp{noJob(kv.Key)}, nil, []clientv3.Op{clientv3.OpGet(string(kv.Key))})
+		reads[i] = clientv3.OpTxn([]clientv3.Cmp{noJob(kv.GetKey())}, nil, []clientv3.Op{clientv3.OpGet(string(kv.GetKey()))})
 	}
 	res, err := repeat(ctx, s, func(ctx context.Context) (*clientv3.TxnResponse, error) {
 		return transact(ctx, s.client, clientv3.OpTxn(nil, reads, nil))

@@ -32,7 +32,7 @@ func TestListingJobsTransfersNoOtherValues(t *testing.T) {
 			listtest.Save(t, etcdstore.New(admin), name, value)
 			res, err := admin.Get(t.Context(), savedPrefix+name)
 			require.NoError(t, err)
-			stored[value] = string(res.Kvs[0].Value)
+			stored[value] = string(res.Kvs[0].GetValue())
 		}
 		puts = append(puts, clientv3.OpPut(savedPrefix+name, stored[value]))
 	}
@@ -59,7 +59,7 @@ func TestJobsAreListedBesideAnOlderRelease(t *testing.T) {
 	client := as("app")
 	s := etcdstore.New(client)
 	ofJob, ofOncePer := listtest.Records(t)
-	header, err := json.Marshal(releasedHeader{Version: guard.Version{Token: 1, Count: 1}, Until: time.Now().Add(time.Hour)})
+	header, err := json.Marshal(releasedHeader{Token: 1, Count: 1, Until: time.Now().Add(time.Hour)})
 	require.NoError(t, err)
 	for name, value := range map[string]string{"old job": ofJob, "old once": ofOncePer} {
 		_, err := client.Put(t.Context(), savedPrefix+name, fmt.Sprintf("%s\n%s", header, value))
@@ -76,7 +76,7 @@ func TestJobsAreListedBesideAnOlderRelease(t *testing.T) {
 
 	res, err := client.Get(t.Context(), savedPrefix+"new once")
 	require.NoError(t, err)
-	line, _, _ := strings.Cut(string(res.Kvs[0].Value), "\n")
+	line, _, _ := strings.Cut(string(res.Kvs[0].GetValue()), "\n")
 	var read releasedHeader
 	require.NoError(t, json.Unmarshal([]byte(line), &read))
 	assert.EqualValues(t, 1, read.Count)

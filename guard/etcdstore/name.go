@@ -93,13 +93,13 @@ func (s *Store) do(ctx context.Context, name string, when []clientv3.Cmp, change
 func (a answer) view(name string, keys []*mvccpb.KeyValue) view {
 	v := view{name: name, revision: a.revision, term: a.term, epoch: a.epoch, mark: a.token(a.revision)}
 	for _, kv := range keys {
-		if string(kv.Key) == restKey(name) {
-			v.rest.revision, v.rest.leaseID = kv.ModRevision, clientv3.LeaseID(kv.Lease)
-			_ = json.Unmarshal(kv.Value, &v.rest) // what others wrote there is no rest
+		if string(kv.GetKey()) == restKey(name) {
+			v.rest.revision, v.rest.leaseID = kv.GetModRevision(), clientv3.LeaseID(kv.GetLease())
+			_ = json.Unmarshal(kv.GetValue(), &v.rest) // what others wrote there is no rest
 			continue
 		}
-		e := entry{key: string(kv.Key), revision: kv.CreateRevision, modified: kv.ModRevision, leaseID: clientv3.LeaseID(kv.Lease)}
-		_ = json.Unmarshal(kv.Value, &e)
+		e := entry{key: string(kv.GetKey()), revision: kv.GetCreateRevision(), modified: kv.GetModRevision(), leaseID: clientv3.LeaseID(kv.GetLease())}
+		_ = json.Unmarshal(kv.GetValue(), &e)
 		e.token = fence.Token(cmp.Or(e.Epoch, a.epoch) + e.revision*guard.TokensPerGrant)
 		v.line = append(v.line, e)
 	}
@@ -135,13 +135,13 @@ func (v view) holds(p *place) bool {
 func (v view) state(e entry) guard.State {
 	return guard.State{
 		Name: v.name, Holder: e.Label, Trace: e.Trace, Token: e.token, Places: e.Places,
-		RetryIn: cmp.Or(e.KeyTTL, e.TTL), Age: age(e.Since), Clock: guard.Clock{Mark: v.mark},
+		RetryIn: cmp.Or(e.KeyTTL, e.TTL), Age: age(e.Since), Mark: v.mark,
 	}
 }
 
 // holder returns who has the name, or that it rests, and whether it is taken at all.
 func (v view) holder() (s guard.State, taken bool) {
-	s = guard.State{Name: v.name, Clock: guard.Clock{Mark: v.mark}}
+	s = guard.State{Name: v.name, Mark: v.mark}
 	left := time.Until(v.rest.Until)
 	switch {
 	case v.rests():

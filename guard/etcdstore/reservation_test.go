@@ -34,7 +34,7 @@ func expireKey(t *testing.T, c *clientv3.Client) {
 	t.Helper()
 	oldest, err := c.Get(t.Context(), prefix(t), clientv3.WithFirstCreate()...)
 	require.NoError(t, err)
-	_, err = c.Revoke(t.Context(), clientv3.LeaseID(oldest.Kvs[0].Lease))
+	_, err = c.Revoke(t.Context(), clientv3.LeaseID(oldest.Kvs[0].GetLease()))
 	require.NoError(t, err)
 }
 
@@ -177,7 +177,7 @@ func TestAReservationLeavesTheOwnersKeyAlone(t *testing.T) {
 	reserve(t, s)
 	owner, err := c.Get(t.Context(), prefix(t), clientv3.WithFirstCreate()...)
 	require.NoError(t, err)
-	assert.Equal(t, owner.Kvs[0].CreateRevision, owner.Kvs[0].ModRevision)
+	assert.Equal(t, owner.Kvs[0].GetCreateRevision(), owner.Kvs[0].GetModRevision())
 	assert.Greater(t, refusal(t, s).RetryIn, 59*time.Minute)
 }
 
@@ -213,7 +213,7 @@ func TestDelayedWritesChangeNothing(t *testing.T) {
 		deliver := delaySave(t, l)
 		stored, err := c.Get(t.Context(), prefix(t)+"rest")
 		require.NoError(t, err)
-		_, err = c.Put(t.Context(), prefix(t)+"rest", strings.Replace(string(stored.Kvs[0].Value), `"Until":"2`, `"Until":"1`, 1))
+		_, err = c.Put(t.Context(), prefix(t)+"rest", strings.Replace(string(stored.Kvs[0].GetValue()), `"Until":"2`, `"Until":"1`, 1))
 		require.NoError(t, err)
 		_, err = s.Acquire(t.Context(), request(l.Name))
 		require.NoError(t, err)

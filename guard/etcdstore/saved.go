@@ -37,10 +37,10 @@ type saved struct {
 }
 
 func parseSaved(kv *mvccpb.KeyValue) (saved, error) {
-	header, value, _ := bytes.Cut(kv.Value, []byte("\n"))
-	v := saved{revision: kv.ModRevision, leaseID: clientv3.LeaseID(kv.Lease), value: string(value)}
+	header, value, _ := bytes.Cut(kv.GetValue(), []byte("\n"))
+	v := saved{revision: kv.GetModRevision(), leaseID: clientv3.LeaseID(kv.GetLease()), value: string(value)}
 	if err := json.Unmarshal(header, &v); err != nil {
-		return saved{}, fmt.Errorf("%w: the key %q holds no saved value: %w", guard.ErrInvalid, kv.Key, err)
+		return saved{}, fmt.Errorf("%w: the key %q holds no saved value: %w", guard.ErrInvalid, kv.GetKey(), err)
 	}
 	return v, nil
 }
@@ -139,9 +139,9 @@ func (s *Store) ListSaved(ctx context.Context, each func(name string, v guard.Sa
 			return err
 		}
 		for _, kv := range page.GetKvs() {
-			from = string(kv.Key) + "\x00"
+			from = string(kv.GetKey()) + "\x00"
 			stored, err := parseSaved(kv)
-			if v := stored.current(); err == nil && v.Value != "" && !each(strings.TrimPrefix(string(kv.Key), savedPrefix), v) {
+			if v := stored.current(); err == nil && v.Value != "" && !each(strings.TrimPrefix(string(kv.GetKey()), savedPrefix), v) {
 				return nil
 			}
 		}

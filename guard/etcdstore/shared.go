@@ -116,7 +116,7 @@ func (s *Store) breakPermit(ctx context.Context, name string, e entry) error {
 	g := grant{entry: e}
 	_, done, err := s.doAndGet(ctx, name, e.key, g.hasKey(), clientv3.OpDelete(e.key))
 	if err == nil && !done {
-		return lost(guard.Lease{Request: guard.Request{Name: name}, Token: e.token}, guard.LostGone)
+		return lost(guard.Lease{Name: name, Token: e.token}, guard.LostGone)
 	}
 	return err
 }

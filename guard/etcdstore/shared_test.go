@@ -109,7 +109,7 @@ func TestPermits(t *testing.T) {
 		t.Helper()
 		newest, err := c.Get(t.Context(), prefix(t), clientv3.WithLastCreate()...)
 		require.NoError(t, err)
-		l, err := c.TimeToLive(t.Context(), clientv3.LeaseID(newest.Kvs[0].Lease))
+		l, err := c.TimeToLive(t.Context(), clientv3.LeaseID(newest.Kvs[0].GetLease()))
 		require.NoError(t, err)
 		return l.GrantedTTL
 	}

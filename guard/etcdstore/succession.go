@@ -34,7 +34,7 @@ func (v view) succession(obstacle string) *succession {
 func (s *succession) advance(deletions []*clientv3.Event) bool {
 	first, last := s.ahead[0].key, s.ahead[len(s.ahead)-1].key
 	for _, deletion := range deletions {
-		key := string(deletion.Kv.Key)
+		key := string(deletion.GetKv().GetKey())
 		if key == last {
 			return true
 		}

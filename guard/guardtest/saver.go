@@ -36,7 +36,7 @@ func (s *suite) saver() guard.Saver {
 }
 
 // onlyName is what a caller without a lease passes to a Saver.
-func (s *suite) onlyName() guard.Lease { return guard.Lease{Request: guard.Request{Name: s.name}} }
+func (s *suite) onlyName() guard.Lease { return guard.Lease{Name: s.name} }
 
 // nthWrite returns a value with the version of l's nth write.
 func nthWrite(l guard.Lease, n int64, value string) guard.Saved {

@@ -49,9 +49,9 @@ func (s *smallest) Acquire(ctx context.Context, r guard.Request) (guard.Lease, e
 	case s.gone[r.Owner]:
 		return guard.Lease{}, guard.ErrLost
 	case now.Before(at.end) && at.owner != r.Owner:
-		return guard.Lease{}, &guard.HeldError{State: guard.State{
+		return guard.Lease{}, &guard.HeldError{
 			Name: r.Name, Holder: at.label, Trace: at.trace, Token: at.token, RetryIn: at.end.Sub(now),
-			Rests: at.owner == "", Value: at.value}}
+			Rests: at.owner == "", Value: at.value}
 	case !now.Before(at.end):
 		s.token += guard.TokensPerGrant
 		at = record{r.Owner, r.Label, r.Trace, "", s.token, now}

@@ -35,8 +35,8 @@ func TestEachReadGetsItsDecision(t *testing.T) {
 func TestOnlyTheRecordedCoolDownOfOncePerIsBrokenAndOnlyIfItIsInTheWay(t *testing.T) {
 	t.Parallel()
 	ofOncePer := servedRecord(t, runs.Succeeded, withoutCursor, func(r *record) { r.Job.Horizon = noon(0) })
-	coolDown := &guard.HeldError{State: guard.State{Token: runToken, Rests: true}}
-	unrecorded := &guard.HeldError{State: guard.State{Token: runToken + 1, Rests: true}}
+	coolDown := &guard.HeldError{Token: runToken, Rests: true}
+	unrecorded := &guard.HeldError{Token: runToken + 1, Rests: true}
 	begins := decision{run: runs.Open{Due: noon(time.Hour)}}
 	for _, row := range []struct {
 		name     string

@@ -35,14 +35,13 @@ func hourly(t *testing.T, c caller, opts ...Option) policy {
 func servedRecord(t *testing.T, state runs.State, changes ...func(*record)) record {
 	t.Helper()
 	schedule := hourly(t, callerRun).calendar
-	rec := record{Record: runs.Record{
+	rec := record{
 		Format: 1,
 		Runs:   []runs.Run{{State: state, Token: runToken, Due: noon(0), Began: noon(0), Attempt: 1}},
 		Job: &runs.Job{
 			Cursors: []runs.Cursor{{ID: schedule.id, Text: schedule.text, After: noon(0), Next: noon(time.Hour)}},
 			Since:   noon(-3 * time.Hour),
-		},
-	}}
+		}}
 	for _, change := range changes {
 		change(&rec)
 	}
@@ -75,7 +74,7 @@ func withoutCursor(r *record) { r.Job.Cursors = nil }
 
 // heldFor returns the refusal of a lock whose holder is the last attempt of a servedRecord.
 func heldFor(left time.Duration) *guard.HeldError {
-	return &guard.HeldError{State: guard.State{Token: runToken, RetryIn: left}}
+	return &guard.HeldError{Token: runToken, RetryIn: left}
 }
 
 // after returns the facts of a check that has ended d after noon.

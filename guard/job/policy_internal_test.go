@@ -91,7 +91,7 @@ func TestOnlyRunDueBeginsADueTimeFromBeforeTheJobWasNew(t *testing.T) {
 	} {
 		p := hourly(t, row.caller, row.options...)
 		p.from, p.joined = noon(row.late), false
-		d := p.decide(record{Record: runs.Record{Job: &runs.Job{}}, blank: true}, p.from)
+		d := p.decide(record{Job: &runs.Job{}, blank: true}, p.from)
 		assert.Equal(t, row.begins, d.begins(), row.name)
 		assert.Equal(t, row.caller == callerRunDue, d.record.current().Polled, row.name)
 		assert.Empty(t, d.alerts, row.name)

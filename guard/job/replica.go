@@ -26,7 +26,7 @@ func newEditor(ctx context.Context, n guard.Name) (*replica, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &replica{policy: policy{caller: callerEdit}, access: a, callCtx: ctx, calledAt: time.Now()}, nil
+	return &replica{caller: callerEdit, access: a, callCtx: ctx, calledAt: time.Now()}, nil
 }
 
 // newRunner returns a replica that also runs fn.

@@ -39,7 +39,7 @@ func List(ctx context.Context, store guard.Store) ([]Info, error) {
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		src := source{name: name}
 		src.load = func() (guard.Saved, error) {
-			return saver.Load(ctx, guard.Lease{Request: guard.Request{Name: name}})
+			return saver.Load(ctx, guard.Lease{Name: name})
 		}
 		src.held = func() (bool, error) {
 			inspector, ok := guard.As[guard.Inspector](store)

@@ -45,7 +45,7 @@ func New(client *http.Client, serverURL, namespace string) (*Store, error) {
 		return nil, fmt.Errorf("%w: kubestore: a namespace has 1 to 63 lower-case letters, digits and inner hyphens", guard.ErrInvalid)
 	}
 	server := strings.TrimRight(serverURL, "/")
-	l := &leases{api: api{connections: newConnections(client, server), server: server, namespace: namespace}}
+	l := &leases{connections: newConnections(client, server), server: server, namespace: namespace}
 	store, err := casstore.New(l, casstore.Keys(leaseName))
 	return &Store{store, l}, err
 }

@@ -180,7 +180,7 @@ func TestALossDuringAnOutageShowsWhenTheOutageIsOver(t *testing.T) {
 
 func TestAnOutageFailsEveryRequestOfAnEmptyStore(t *testing.T) {
 	store, ctx := memstore.New(), t.Context()
-	lease := guard.Lease{Request: guard.Request{Name: "a", Owner: "owner", TTL: time.Minute}}
+	lease := guard.Lease{Name: "a", Owner: "owner", TTL: time.Minute}
 	store.SetOutage(true)
 	errs := map[string]error{
 		"Release":   store.Release(ctx, lease),

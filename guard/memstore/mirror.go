@@ -11,7 +11,7 @@ import (
 // Mirror is for package redlock, which repairs its nodes with it. Programs do not call it.
 func (s *Store) Mirror(ctx context.Context, g mirror.Grant) error {
 	return s.step(ctx, g.Name, func(e *entry, now time.Time) error {
-		h, err := e.Owned(guard.Lease{Request: guard.Request{Owner: g.Owner}}, now)
+		h, err := e.Owned(guard.Lease{Owner: g.Owner}, now)
 		if err != nil {
 			return err
 		}

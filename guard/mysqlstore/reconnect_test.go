@@ -63,7 +63,7 @@ func behindGateway(t *testing.T, test func(*testing.T, *gateway, *mysqlstore.Sto
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) })
-		g := &gateway{network: network{limit: 100}}
+		g := &gateway{limit: 100}
 		test(t, g, openConnector(t, g))
 	})
 }

@@ -31,7 +31,7 @@ func behindProxy(t *testing.T, err error, test func(*testing.T, *proxy, *mysqlst
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) })
-		p := &proxy{network: network{limit: 100}}
+		p := &proxy{limit: 100}
 		p.err.Store(&err)
 		test(t, p, openConnector(t, connectFunc(func() (driver.Conn, error) {
 			p.dials.Add(1)

@@ -42,7 +42,7 @@ func (ws *waiters) report(result string) {
 	for _, h := range rows {
 		holder := guard.State{
 			Name: h.Name, Holder: h.Label, Trace: h.Trace, Token: h.Token, Age: age(h.Token, h.At),
-			RetryIn: time.Duration(h.Expires-h.At) * time.Microsecond, Clock: guard.Clock{Time: time.UnixMicro(h.At), Mark: h.Token},
+			RetryIn: time.Duration(h.Expires-h.At) * time.Microsecond, Time: time.UnixMicro(h.At), Mark: h.Token,
 		}
 		if h.Shared { // Shared holders have no fencing token.
 			holder.Token = 0

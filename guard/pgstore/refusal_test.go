@@ -143,7 +143,7 @@ func TestOnlyAnOperationThatHasWorkedWaitsForItsRightOrTable(t *testing.T) {
 			ctx, r := t.Context(), guard.Request{Name: "x", Owner: strings.Repeat("a", 22), TTL: time.Minute}
 			l, err := s.Acquire(ctx, r)
 			require.NoError(t, err)
-			_, err = s.Save(ctx, guard.Lease{Request: guard.Request{Name: "x", Owner: "former"}}, guard.Saved{})
+			_, err = s.Save(ctx, guard.Lease{Name: "x", Owner: "former"}, guard.Saved{})
 			require.ErrorIs(t, err, guard.ErrLost)
 			renew := func() error { _, err := s.Renew(ctx, l); return err }
 			release := func() error { return s.Release(ctx, l) }

@@ -184,7 +184,7 @@ func (s *Store) enter(ctx context.Context, r guard.Request, w *waiter, grace int
 		}
 		return lease(r, res), nil
 	case 'V':
-		return guard.Lease{}, &guard.HeldError{State: guard.State{Name: r.Name, Rests: true, RetryIn: max(0, a.pttl), Value: a.value}}
+		return guard.Lease{}, &guard.HeldError{Name: r.Name, Rests: true, RetryIn: max(0, a.pttl), Value: a.value}
 	case 'T':
 		return guard.Lease{}, &guard.LostError{Name: r.Name, Reason: guard.LostGone}
 	case 'R':
@@ -201,7 +201,7 @@ func (s *Store) enter(ctx context.Context, r guard.Request, w *waiter, grace int
 func lease(r guard.Request, res result) guard.Lease {
 	return guard.Lease{
 		Request: r, Token: res.answer.token, Since: res.sent, Until: guard.Until(res.sent, r.TTL),
-		Waiters: res.answer.waiting, Clock: guard.Clock{Time: timeOf(res.answer.time), Mark: res.answer.mark},
+		Waiters: res.answer.waiting, Time: timeOf(res.answer.time), Mark: res.answer.mark,
 	}
 }
 

@@ -48,7 +48,7 @@ func TestListFailsWhileAPrimaryWithSlotsIsDown(t *testing.T) {
 
 func primaryOfFirstSlot(t *testing.T, node *redis.Client) string {
 	t.Helper()
-	ranges, err := node.ClusterSlots(t.Context()).Result()
+	ranges, err := node.ClusterSlots(t.Context()).Result() //nolint:staticcheck // Redis 6.2 has no CLUSTER SHARDS.
 	require.NoError(t, err)
 	for _, r := range ranges {
 		if r.Start == 0 {

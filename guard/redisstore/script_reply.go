@@ -162,9 +162,7 @@ var base64url = func() (is [256]bool) {
 
 // held is the refusal in an answer of kind H.
 func (a answer) held(name string) *guard.HeldError {
-	e := &guard.HeldError{State: guard.State{
-		Name: name, RetryIn: max(0, a.pttl), Clock: guard.Clock{Time: timeOf(a.time), Mark: a.mark},
-	}}
+	e := &guard.HeldError{Name: name, RetryIn: max(0, a.pttl), Time: timeOf(a.time), Mark: a.mark}
 	if a.value == "" {
 		return e
 	}

@@ -43,7 +43,7 @@ func TestANodeThatRefusesForAnotherReasonIsNotTakenForADuplicate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		busy := newFaults()
 		busy.acquire = func(context.Context, guard.Request) (guard.Lease, error) {
-			return guard.Lease{}, &guard.HeldError{State: guard.State{Holder: "check"}}
+			return guard.Lease{}, &guard.HeldError{Holder: "check"}
 		}
 		require.NoError(t, checkerOf(t, newFaults(), newFaults(), busy).Check(t.Context()))
 	})

@@ -181,7 +181,7 @@ func TestAWithdrawnAcquireLeavesTheEarlierOneOfItsOwnerToBeReleased(t *testing.T
 		take(t, q, "x", "a", time.Minute)
 		synctest.Wait()
 		nodes[2].delay("release b", soon)
-		require.NoError(t, q.Release(t.Context(), guard.Lease{Request: guard.Request{Name: "x", Owner: "b", Label: "b", TTL: time.Minute}}))
+		require.NoError(t, q.Release(t.Context(), guard.Lease{Name: "x", Owner: "b", Label: "b", TTL: time.Minute}))
 		require.NoError(t, q.Release(t.Context(), take(t, q, "x", "a", time.Minute)))
 		time.Sleep(time.Second)
 		assert.Equal(t, []string{"acquire a", "release a", "release b"}, nodes[2].takeLog())

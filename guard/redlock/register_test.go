@@ -192,7 +192,7 @@ func (p *process) look(ctx context.Context) (v guard.Saved, err error) {
 	case 1:
 		err = p.Store.(guard.JobLister).ListJobs(ctx, keep)
 	default:
-		v, err = p.Load(ctx, guard.Lease{Request: guard.Request{Name: "x"}})
+		v, err = p.Load(ctx, guard.Lease{Name: "x"})
 	}
 	return v, err
 }

@@ -207,7 +207,7 @@ func TestTheLastRoundsHearASlowNodeAlthoughALeftoverLooksNew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sites, behind := newSites(2), newFaults()
 		behind.acquire = func(context.Context, guard.Request) (guard.Lease, error) {
-			return guard.Lease{}, &guard.HeldError{State: guard.State{Name: "x", Token: 1, Age: 1, RetryIn: time.Minute}}
+			return guard.Lease{}, &guard.HeldError{Name: "x", Token: 1, Age: 1, RetryIn: time.Minute}
 		}
 		q, err := redlock.New([]guard.Store{sites[0].store, behind, route{sites[1].store, sites[1], 100 * time.Millisecond}})
 		require.NoError(t, err)
@@ -228,7 +228,7 @@ func TestAfterATieACallerGivesWayToARivalOnTheFirstNode(t *testing.T) {
 			}
 			time.Sleep(time.Millisecond)
 			assert.EqualValues(t, 1, nodes[1].acquires.Load(), "only the first round asks the second node")
-			return guard.Lease{}, &guard.HeldError{State: guard.State{Name: "x", Token: fence.Token(round), Age: 1, RetryIn: time.Minute}}
+			return guard.Lease{}, &guard.HeldError{Name: "x", Token: fence.Token(round), Age: 1, RetryIn: time.Minute}
 		}
 		take(t, q, "x", "a", time.Minute)
 		nodes[2].mode.Store(passes)

@@ -69,7 +69,7 @@ func TestARefusalIsFinalOnlyOnAMajority(t *testing.T) {
 				for _, answer := range answers {
 					verdicts = append(verdicts, func() error { return errs[answer] })
 				}
-				q, l := refusingQuorum(t, verdicts...), guard.Lease{Request: guard.Request{Name: "x", Owner: "me", TTL: time.Minute}}
+				q, l := refusingQuorum(t, verdicts...), guard.Lease{Name: "x", Owner: "me", TTL: time.Minute}
 				_, acquire := q.Acquire(t.Context(), l.Request)
 				_, save := q.(guard.Saver).Save(t.Context(), l, guard.Saved{})
 				_, load := q.(guard.Saver).Load(t.Context(), l)

@@ -13,7 +13,7 @@ const DefaultSkew = defaultSkew
 
 // NewBackend returns the backend of a Store.
 func NewBackend(conn *zk.Conn, root string, acl []zk.ACL) casstore.Backend {
-	return &backend{session: session{conn: conn}, root: root, acl: acl}
+	return &backend{conn: conn, root: root, acl: acl}
 }
 
 // FollowLookup is [FollowDNS] with another resolver.

@@ -58,7 +58,7 @@ func New(conn *zk.Conn, root string, acl []zk.ACL, opts ...Option) (*Store, erro
 	case granted&needed != needed:
 		return nil, fmt.Errorf("%w: zkstore: the ACL must allow reading, writing, creating and deleting, as zk.AuthACL(zk.PermAll) does", guard.ErrInvalid)
 	}
-	store, err := casstore.New(&backend{session: session{conn: conn}, root: root, acl: slices.Clone(acl)}, casstore.Skew(s.skew))
+	store, err := casstore.New(&backend{conn: conn, root: root, acl: slices.Clone(acl)}, casstore.Skew(s.skew))
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ func TestStatusInvitesARetryOnlyIfTheWorkDidNotRun(t *testing.T) {
 	internal := func(reason string) want { return want{code: codes.Internal, reason: reason} }
 	busy := heldFor5s
 	busy.pushback = false
-	heldErr := &guard.HeldError{State: guard.State{RetryIn: busy.retryFrom}}
+	heldErr := &guard.HeldError{RetryIn: busy.retryFrom}
 	downstream, _ := grpcguard.Status(heldErr, false)
 	for _, tc := range []struct {
 		err  error

@@ -39,7 +39,7 @@ func provokeErrors(t *testing.T) map[string]error {
 		"stale":       &fence.StaleError{Name: "secret", Presented: 1, Seen: 2},
 		"over":        &fence.StaleError{Name: "secret", Presented: 1},
 		"shutdown":    &guard.LostError{Name: "secret", Reason: guard.LostShutdown},
-		"a cool-down": &guard.HeldError{State: guard.State{Name: "secret", Rests: true}},
+		"a cool-down": &guard.HeldError{Name: "secret", Rests: true},
 	}
 	errs["lost"] = guard.Do(t.Context(), name, func(ctx context.Context) error {
 		errs["held"] = guard.Do(t.Context(), name, context.Cause)

@@ -29,7 +29,7 @@ func TestADecoderTakesNoLostLeaseForASuccess(t *testing.T) {
 			l := newLocks(t)
 			lostAtRelease(l)
 			s := start(t, routed(byID(l), func(w http.ResponseWriter, _ *http.Request) {
-				_ = json.NewEncoder(w).Encode(strings.Repeat("paid", 30000))
+				_ = json.NewEncoder(w).Encode(strings.Repeat("paid", 30000)) //nolint:errchkjson // The client shows what became of it.
 			}))
 			resp, err := s.Client().Get(s.URL + "/orders/42")
 			require.NoError(t, err)

@@ -152,7 +152,7 @@ func TestValuesAreNotKept(t *testing.T) {
 
 // The token of a name that is kept says when its process got it, maybe hours ago, and not when the work began.
 func TestWorkOnAKeptNameIsNoOlderThanItsFirstSight(t *testing.T) {
-	old := guard.State{Token: fence.Token(noon.Add(-time.Hour).UnixMicro()), Clock: guard.Clock{Time: noon}, RetryIn: time.Second}
+	old := guard.State{Token: fence.Token(noon.Add(-time.Hour).UnixMicro()), Time: noon, RetryIn: time.Second}
 	var h *holder
 	h = h.see(old, noon)
 	assert.Equal(t, time.Hour, h.grant(noon, true).heldFor(noon))

@@ -33,7 +33,7 @@ func (ls *looks) loadRuns(ctx context.Context, asked []string, next map[string]a
 		if !inspected {
 			continue
 		}
-		saved, err := ls.saver.Load(ctx, guard.Lease{Request: guard.Request{Name: name}})
+		saved, err := ls.saver.Load(ctx, guard.Lease{Name: name})
 		if silent(err) || ctx.Err() != nil {
 			return
 		}

@@ -180,7 +180,7 @@ type oneValue struct {
 func (o oneValue) Unwrap() guard.Store { return o.Store }
 
 func (o oneValue) ListSaved(ctx context.Context, each func(string, guard.Saved) bool) error {
-	saved, err := o.Load(ctx, guard.Lease{Request: guard.Request{Name: o.name}})
+	saved, err := o.Load(ctx, guard.Lease{Name: o.name})
 	if err == nil {
 		each(o.name, saved)
 	}

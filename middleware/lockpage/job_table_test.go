@@ -124,7 +124,7 @@ func TestTenThousandJobsAreReadRarelyAndInTheBackground(t *testing.T) {
 		runHourly(t, store, "good", nil)
 		runHourly(t, store, "yearly", errors.New("disk full"))
 		runHourly(t, store, "zones", errors.New("disk full"))
-		good, err := store.Load(t.Context(), guard.Lease{Request: guard.Request{Name: "good"}})
+		good, err := store.Load(t.Context(), guard.Lease{Name: "good"})
 		require.NoError(t, err)
 		var scans atomic.Int32
 		page := lockpage.New(lockpage.Store(listing{store, func(each func(string, guard.Saved) bool) error {

@@ -100,7 +100,7 @@ func TestARenewalElsewhereIsSeen(t *testing.T) {
 			time.Sleep(2 * time.Second)
 		}
 		assert.Contains(t, got, "Yes, renewed 4 s ago")
-		page.End(ctx, guard.Outcome{Call: guard.Call{Name: "a"}, Result: guard.ResultCanceled})
+		page.End(ctx, guard.Outcome{Name: "a", Result: guard.ResultCanceled})
 	})
 }
 

@@ -238,7 +238,7 @@ func TestHoldersOfAtMostChange(t *testing.T) {
 		for _, who := range []string{"first:1", "second:1"} {
 			call := guard.Call{Name: "a", Places: 2, At: time.Now()}
 			ctx := page.Begin(t.Context(), call)
-			page.Event(ctx, guard.Event{Call: call, Kind: guard.Waiting, At: time.Now(), Holder: &guard.HeldError{State: guard.State{Holder: who, Places: 2}}})
+			page.Event(ctx, guard.Event{Call: call, Kind: guard.Waiting, At: time.Now(), Holder: &guard.HeldError{Holder: who, Places: 2}})
 			assert.Contains(t, read(t, page, ""), "a | "+who+" | 1 | ")
 			page.End(ctx, guard.Outcome{Call: call, Result: guard.ResultCanceled})
 		}
@@ -286,7 +286,7 @@ func TestThePageStaysSmall(t *testing.T) {
 		observe(page, "popular", func() {})
 	}
 	began := time.Now().Add(-time.Hour)
-	holder := &guard.HeldError{State: guard.State{Holder: "other:1", Token: fence.Token(began.UnixMicro()), Clock: guard.Clock{Time: time.Now()}}}
+	holder := &guard.HeldError{Holder: "other:1", Token: fence.Token(began.UnixMicro()), Time: time.Now()}
 	for range 1000 {
 		call := guard.Call{Name: "popular", At: began}
 		page.Event(page.Begin(t.Context(), call), guard.Event{Call: call, Kind: guard.Waiting, At: time.Now(), Holder: holder})

@@ -31,6 +31,6 @@ func TestClocksThatDifferWithinTheSkewAreNoRenewal(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 		}
-		page.End(ctx, guard.Outcome{Call: guard.Call{Name: "a"}, Result: guard.ResultCanceled})
+		page.End(ctx, guard.Outcome{Name: "a", Result: guard.ResultCanceled})
 	})
 }

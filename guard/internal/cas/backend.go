@@ -121,7 +121,7 @@ func Decode(name string, data []byte, now time.Time) (*record.Record, error) {
 	if data == nil || json.Unmarshal(data, &s) == nil && s.Format == format && !slices.Contains(s.Holders, nil) && !slices.Contains(s.Queue, nil) {
 		return s.Record, nil
 	}
-	foreign := &record.Holder{Foreign: true, Party: record.Party{Until: now.Add(1)}}
+	foreign := &record.Holder{Foreign: true, Until: now.Add(1)}
 	return &record.Record{Name: name, Holders: []*record.Holder{foreign}},
 		fmt.Errorf("%w: the record of %q is damaged or was written by a newer release of holdfast", guard.ErrUnsupported, name)
 }

@@ -83,7 +83,7 @@ func (op *operation) outrun(row Row) bool {
 	if !op.isTry() || op.seq > 0 || row.Highest+row.LastID <= op.grants || len(row.Occupants()) > 0 {
 		return false
 	}
-	op.result = result{err: &guard.HeldError{State: guard.State{Name: row.Name, RetryIn: time.Millisecond}, Wake: make(chan struct{})}}
+	op.result = result{err: &guard.HeldError{Name: row.Name, RetryIn: time.Millisecond, Wake: make(chan struct{})}}
 	op.refusal.Store(op.result.err) // Its Wake makes the Guard abandon the owner, whose write may still win.
 	return time.Since(op.since) > storekit.CallLimit/2
 }

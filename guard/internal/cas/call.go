@@ -95,7 +95,7 @@ func (c *call) outcome(r *record.Record, posted, now time.Time) (res result, sho
 		ended := h == nil && r.Position(c.Owner) < 0 && !r.Retired[c.Owner].Forced
 		return res, ended && (!now.Before(ends) || r.CoolDown != nil && r.CoolDown.Owner == c.Owner)
 	case h != nil:
-		res.lease = guard.Lease{Token: h.Token, Waiters: len(r.Queue) > 0, Clock: guard.Clock{Time: h.Since, Mark: h.Previous}}
+		res.lease = guard.Lease{Token: h.Token, Waiters: len(r.Queue) > 0, Time: h.Since, Mark: h.Previous}
 		return res, !h.Until.Before(ends) && (c.Verb == verbAcquire || h.Token >= c.Token)
 	}
 	return res, false

@@ -26,7 +26,7 @@ func TestFormat1SurvivesARewrite(t *testing.T) {
 		s := newServer()
 		s.rows["x"] = storedRow{data: []byte(strings.Replace(format1, "00:01:00", "00:00:30", 1)), version: "1"}
 		store := s.client(t, 0)
-		l, err := store.Renew(t.Context(), guard.Lease{Request: guard.Request{Name: "x", Owner: "h", TTL: time.Minute}})
+		l, err := store.Renew(t.Context(), guard.Lease{Name: "x", Owner: "h", TTL: time.Minute})
 		require.NoError(t, err)
 		assert.JSONEq(t, format1, string(s.rows["x"].data))
 		v, err := store.Load(t.Context(), l)

@@ -89,10 +89,10 @@ func (s *Store) Acquire(ctx context.Context, q guard.Request) (guard.Lease, erro
 		return guard.Lease{}, err
 	}
 	sent, reports := time.Now(), s.waiters.reports.Load()
-	op := &operation{call: call{
+	op := &operation{
 		Verb: verbAcquire, Owner: q.Owner, Label: q.Label, Trace: q.Trace, Permits: q.Places,
 		Queue: q.Queue && s.poster != nil, TTL: q.TTL + s.margin, Token: q.Floor,
-	}}
+	}
 	res := s.do(ctx, q.Name, op)
 	if res.held != nil {
 		defer s.hideMargin(&res.held.State)
@@ -135,7 +135,7 @@ func (s *Store) slack() time.Duration {
 // Renew implements [guard.Store].
 func (s *Store) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
 	sent := time.Now()
-	res := s.do(ctx, l.Name, &operation{until: l.Until, call: call{Verb: verbRenew, Owner: l.Owner, TTL: l.TTL + s.margin, Token: l.Token}})
+	res := s.do(ctx, l.Name, &operation{until: l.Until, Verb: verbRenew, Owner: l.Owner, TTL: l.TTL + s.margin, Token: l.Token})
 	if res.err != nil {
 		return guard.Lease{}, res.err
 	}
@@ -148,7 +148,7 @@ func (s *Store) Release(ctx context.Context, l guard.Lease) error {
 	s.unfollow(l.Request)
 	s.leaving.Store(l.Owner, nil)
 	defer s.leaving.Delete(l.Owner)
-	err := s.do(ctx, l.Name, &operation{until: l.Until, call: call{Verb: verbRelease, Owner: l.Owner, Token: l.Token, TTL: l.Rest, Value: record.Blob(l.Value)}}).err
+	err := s.do(ctx, l.Name, &operation{until: l.Until, Verb: verbRelease, Owner: l.Owner, Token: l.Token, TTL: l.Rest, Value: record.Blob(l.Value)}).err
 	if s.life.Err() != nil { // A closed store stays closed.
 		return err
 	}
@@ -157,7 +157,7 @@ func (s *Store) Release(ctx context.Context, l guard.Lease) error {
 
 // Break implements [guard.Inspector].
 func (s *Store) Break(ctx context.Context, name string, token fence.Token) error {
-	return s.do(ctx, name, &operation{call: call{Verb: verbBreak, Token: token}}).err
+	return s.do(ctx, name, &operation{Verb: verbBreak, Token: token}).err
 }
 
 // Save implements [guard.Saver].

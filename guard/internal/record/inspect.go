@@ -37,7 +37,7 @@ func (r *Record) Blocker(now time.Time) guard.State {
 }
 
 func (r *Record) state(p Party, now time.Time) guard.State {
-	return guard.State{Name: r.Name, Holder: p.Label, Trace: p.Trace, Places: p.Permits, Clock: guard.Clock{Time: now, Mark: r.Highest}}
+	return guard.State{Name: r.Name, Holder: p.Label, Trace: p.Trace, Places: p.Permits, Time: now, Mark: r.Highest}
 }
 
 func (r *Record) describe(h *Holder, now time.Time) guard.State {

@@ -57,7 +57,7 @@ func (r *Record) Acquire(q guard.Request, sent, now time.Time, limits Limits) (g
 	h.Until = later(h.Until, now.Add(ttl))
 	return guard.Lease{
 		Request: q, Token: h.Token, Since: sent, Until: guard.Until(sent, ttl), Waiters: len(r.Queue) > 0,
-		Clock: guard.Clock{Time: h.Since, Mark: h.Previous},
+		Time: h.Since, Mark: h.Previous,
 	}, nil
 }
 

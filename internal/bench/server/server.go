@@ -66,8 +66,8 @@ func (s *Server) Flush() { _ = s.ctl.FlushAll(context.Background()).Err() }
 func (s *Server) Left(name string) int {
 	n := 0
 	keys := s.ctl.Scan(context.Background(), 0, "*"+name+"*", 1000).Iterator()
-	for keys.Next(context.Background()) {
-		if !strings.Contains(keys.Val(), "}:") {
+	for key := range keys.Vals(context.Background()) {
+		if !strings.Contains(key, "}:") {
 			n++
 		}
 	}

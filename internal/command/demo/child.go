@@ -205,7 +205,7 @@ func serve(in *json.Decoder, out *json.Encoder) (report, error) {
 		if n.Add(1)%progressEvery == 0 {
 			writing.Lock()
 			defer writing.Unlock()
-			_ = out.Encode(message{Handled: progressEvery})
+			_ = out.Encode(message{Handled: progressEvery}) //nolint:errchkjson // It fails only if the parent is gone.
 		}
 	})
 	r.close()

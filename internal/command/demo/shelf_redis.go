@@ -73,9 +73,9 @@ func (r *remote) clean(ctx context.Context) error {
 	var keys []string
 	scan := func(ctx context.Context, c redis.Cmdable) error {
 		i := c.Scan(ctx, 0, r.prefix+"*", 1000).Iterator()
-		for i.Next(ctx) {
+		for key := range i.Vals(ctx) {
 			mu.Lock()
-			keys = append(keys, i.Val())
+			keys = append(keys, key)
 			mu.Unlock()
 		}
 		return i.Err()

@@ -62,7 +62,7 @@ func (c *command) loadJob(ctx context.Context, name string) (guard.Saved, *job.I
 	if c.saver == nil {
 		return guard.Saved{}, nil, guard.ErrUnsupported
 	}
-	saved, err := c.saver.Load(ctx, guard.Lease{Request: guard.Request{Name: name}})
+	saved, err := c.saver.Load(ctx, guard.Lease{Name: name})
 	if stored, _ := runs.Parse(saved.Value); err != nil || stored.Job == nil {
 		return saved, nil, err
 	}

@@ -121,7 +121,8 @@ func mysqlConfig(a Address) (*mysql.Config, error) {
 	case socket != "" && c.TLSConfig != "skip-verify" && a.TLS != nil:
 		return nil, errors.New("a socket has no host name to verify: use ssl-mode=VERIFY_CA")
 	case a.TLS != nil:
-		if a.TLS.InsecureSkipVerify = c.TLSConfig == "skip-verify"; a.TLS.InsecureSkipVerify && a.TLS.RootCAs != nil {
+		a.TLS.InsecureSkipVerify = c.TLSConfig == "skip-verify" //nolint:gosec // The user has asked for that.
+		if a.TLS.InsecureSkipVerify && a.TLS.RootCAs != nil {
 			a.TLS = accepting(a.TLS, "")
 		}
 		c.TLSConfig = rand.Text()

@@ -89,6 +89,6 @@ func (s *Store) Connect(name string) {
 		_, _, _ = inspector.Inspect(ctx, name)
 	}
 	if saver, ok := guard.As[guard.Saver](s.Locks); ok && len(s.Redis) == 1 { // The store reads INFO after such a request.
-		_, _ = saver.Load(ctx, guard.Lease{Request: guard.Request{Name: name}})
+		_, _ = saver.Load(ctx, guard.Lease{Name: name})
 	}
 }

@@ -36,7 +36,7 @@ func forNode(c *tls.Config, address string) *tls.Config {
 // package tls verifies exactly one. The empty name matches every certificate.
 func accepting(c *tls.Config, names ...string) *tls.Config {
 	c = c.Clone()
-	c.InsecureSkipVerify = true
+	c.InsecureSkipVerify = true //nolint:gosec // VerifyConnection does it instead.
 	c.VerifyConnection = func(s tls.ConnectionState) (err error) {
 		options := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: x509.NewCertPool()}
 		for _, certificate := range s.PeerCertificates[1:] {

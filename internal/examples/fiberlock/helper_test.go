@@ -79,7 +79,9 @@ func post(t *testing.T, app *fiber.App, target string, header ...string) respons
 	app.Handler()(&exchange)
 
 	answer := response{status: exchange.Response.StatusCode(), header: http.Header{}, body: string(exchange.Response.Body())}
-	exchange.Response.Header.VisitAll(func(name, value []byte) { answer.header.Add(string(name), string(value)) })
+	for name, value := range exchange.Response.Header.All() {
+		answer.header.Add(string(name), string(value))
+	}
 	require.NotContains(t, answer.header, "Handlers-Own")
 	return answer
 }

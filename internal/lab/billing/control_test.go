@@ -83,7 +83,7 @@ func TestTheJudgeExcusesAMissingAlertOnlyIfItsProcessEndedSoonAfterRecording(t *
 			ev := &evidence{
 				appeared: map[job.Attempt]time.Time{c.attempt: ended.Add(c.delay)},
 				blind:    c.blind,
-				inUse:    []schedule{{period: period{until: ended.Add(time.Hour)}}},
+				inUse:    []schedule{{until: ended.Add(time.Hour)}},
 			}
 			var f findings
 			ev.judgeAlerts(&f, []job.Attempt{c.attempt})

@@ -46,7 +46,7 @@ func TestOnRealServers(t *testing.T) {
 				books := httptest.NewServer(l.routes())
 				defer books.Close()
 				p := &play{t: t, ledger: l, url: books.URL, ttl: 2 * time.Second}
-				p.world = start(&host{t: t, access: access{Store: name, Secret: filepath.Join(t.TempDir(), "password")}})
+				p.world = start(&host{t: t, Store: name, Secret: filepath.Join(t.TempDir(), "password")})
 				p.report(p.run(seeded.Seed(), *length))
 			})
 		})

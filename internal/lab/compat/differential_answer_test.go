@@ -74,7 +74,7 @@ func (p *player) send(ctx context.Context, s step, a answer) error {
 		a["version"] = fmt.Sprint(p.grantOf(v.Token), "/", v.Count)
 		return err
 	case "load":
-		v, err := p.store.Load(ctx, guard.Lease{Request: guard.Request{Name: p.name}})
+		v, err := p.store.Load(ctx, guard.Lease{Name: p.name})
 		a["version"], a["value"], a["keep"] = fmt.Sprint(p.grantOf(v.Version.Token), "/", v.Version.Count), v.Value, minutes(v.Keep)
 		return err
 	case "list":

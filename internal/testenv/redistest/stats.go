@@ -157,8 +157,8 @@ func (s *Server) Keys(prefix string) map[string]time.Duration {
 	c := redis.NewClient(s.Options())
 	pipe, ttls := c.Pipeline(), make(map[string]*redis.DurationCmd)
 	scan := c.Scan(ctx, 0, "*", 1000).Iterator()
-	for scan.Next(ctx) {
-		if key := scan.Val(); strings.HasPrefix(key, prefix) {
+	for key := range scan.Vals(ctx) {
+		if strings.HasPrefix(key, prefix) {
 			ttls[key] = pipe.PTTL(ctx, key)
 		}
 	}

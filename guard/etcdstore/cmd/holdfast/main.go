@@ -90,7 +90,7 @@ func login(secret *stores.Password) grpc.UnaryClientInterceptor {
 			return invoke(ctx, method, request, reply, conn, opts...)
 		}
 		return secret.Login(func(password string) error {
-			attempt := &etcdserverpb.AuthenticateRequest{Name: credentials.Name, Password: password}
+			attempt := &etcdserverpb.AuthenticateRequest{Name: credentials.GetName(), Password: password}
 			_, err := leader.Seek(ctx, func(ctx context.Context) (any, error) {
 				return reply, invoke(ctx, method, attempt, reply, conn, append(opts, grpc.WaitForReady(false))...)
 			})

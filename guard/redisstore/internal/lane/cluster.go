@@ -84,13 +84,13 @@ func reloadNodes(ctx context.Context, cluster *redis.ClusterClient) map[string]*
 // Canonical returns one spelling of host:port for comparisons. Redis writes an IPv6 address in a
 // redirection without brackets, and go-redis writes it with them.
 func Canonical(addr string) string {
-	colon := strings.LastIndexByte(addr, ':')
-	if colon < 0 {
+	host, port, hasPort := strings.CutLast(addr, ":")
+	if !hasPort {
 		return addr
 	}
-	host := strings.Trim(addr[:colon], "[]")
+	host = strings.Trim(host, "[]")
 	if ip, err := netip.ParseAddr(host); err == nil {
 		host = ip.Unmap().String()
 	}
-	return net.JoinHostPort(strings.ToLower(host), addr[colon+1:])
+	return net.JoinHostPort(strings.ToLower(host), port)
 }

@@ -60,7 +60,7 @@ func currentTexts(t *testing.T, server *redistest.Server, o options) texts {
 	}
 
 	// Only the requests matter. Most of these calls fail, for lack of a lease or of a replica.
-	exclusive := guard.Lease{Request: guard.Request{Name: "x", Owner: ownerNumber(0), TTL: time.Minute}, Token: 1}
+	exclusive := guard.Lease{Name: "x", Owner: ownerNumber(0), TTL: time.Minute, Token: 1}
 	shared, awaited := exclusive, exclusive
 	shared.Places = 2
 	awaited.Rest = time.Second

@@ -51,7 +51,7 @@ func startMySQL(t *testing.T, on Ground) *mysqlServer {
 // begin gives a play its own database, which no late request of an earlier play can reach.
 func (s *mysqlServer) begin(t *tb.T, _ *Play) ground {
 	s.plays++
-	m := &mysql{remote: remote{tb: t, faults: faultsOf(s)}, address: s.Addr(), database: fmt.Sprint("play", s.plays)}
+	m := &mysql{tb: t, faults: faultsOf(s), address: s.Addr(), database: fmt.Sprint("play", s.plays)}
 	m.admin = sqltest.Open(t, "mysql", s.DSN()+"?multiStatements=true", "CREATE DATABASE "+m.database)
 	m.admin.SetMaxIdleConns(0) // Each use starts a new session.
 	if err := m.exec(mysqlstore.Schema()); err != nil {

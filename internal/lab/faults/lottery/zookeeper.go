@@ -81,7 +81,7 @@ func connectZooKeeper(t testing.TB, addresses ...string) (*zk.Conn, error) {
 
 // begin gives a play its own root, which no late request of an earlier play can reach.
 func (e *ensemble) begin(t *tb.T, _ *Play) ground {
-	z := &zooKeeper{remote: remote{tb: t, faults: faultsOf(e)}, addresses: e.addresses}
+	z := &zooKeeper{tb: t, faults: faultsOf(e), addresses: e.addresses}
 	admin, err := connectZooKeeper(t, e.addresses...)
 	if err == nil {
 		z.root, err = admin.Create("/"+rand.Text(), nil, zk.FlagPersistent, anybody)

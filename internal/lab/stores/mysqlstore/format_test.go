@@ -43,7 +43,7 @@ func TestATableOfTheFirstFormatOpensWholeAfterTheMigration(t *testing.T) {
 		d.exec(t, row1, record1)
 		require.NoError(t, mysqlstore.Migrate(t.Context(), d.admin))
 		s := open(t, d.after(0)+"&time_zone='-09:30'")
-		l, err := s.Renew(t.Context(), guard.Lease{Request: guard.Request{Name: "é/1", Owner: "o", TTL: 2 * time.Minute}})
+		l, err := s.Renew(t.Context(), guard.Lease{Name: "é/1", Owner: "o", TTL: 2 * time.Minute})
 		require.NoError(t, err)
 		assert.EqualValues(t, int64(1893456000000000), l.Token)
 		saved, err := s.Load(t.Context(), l)

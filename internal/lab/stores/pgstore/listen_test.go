@@ -98,7 +98,7 @@ func TestAReleaseNotifiesOnlyWhoeverListens(t *testing.T) {
 		require.NoError(t, err)
 		last, _ = queue(t, waits, "x")
 		require.NoError(t, polls.Release(t.Context(), l))
-		require.NoError(t, waits.Release(t.Context(), guard.Lease{Request: guard.Request{Name: "x", Owner: last}}))
+		require.NoError(t, waits.Release(t.Context(), guard.Lease{Name: "x", Owner: last}))
 	}
 	n, err := conn.WaitForNotification(t.Context())
 	require.NoError(t, err)
