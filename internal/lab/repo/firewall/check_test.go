@@ -55,7 +55,8 @@ func (c *checker) check(p built) []string {
 	reach := c.modules(p)
 	for _, path := range p.Deps {
 		q := c.all[path]
-		if isTesting(path) && !mayTest(name) {
+		comesWithModule := reach[path] && !slices.Contains(p.Imports, path)
+		if isTesting(path) && !mayTest(name) && !comesWithModule {
 			refuse("brings the package %s into every build", path)
 		}
 		if _, ok := c.own(path); !ok && !q.Standard && !reach[q.Module.Path] {

@@ -133,6 +133,8 @@ func TestViolationsAreFound(t *testing.T) {
 		{"a module by way of another", "retry", nil, []string{atomic}, []string{"brings the module " + atomic}},
 		{"testing", "guard", []string{"testing"}, nil, []string{"brings the package testing"}},
 		{"testing by way of another", "guard/memstore", nil, []string{"testing/synctest"}, []string{"brings the package testing/synctest"}},
+		{"testing by way of gin", "middleware/ginguard", nil, []string{"testing"}, nil},
+		{"testing beside gin", "middleware/ginguard", []string{"testing"}, nil, []string{"brings the package testing"}},
 		{"testing in a suite", "guard/guardtest", []string{"testing"}, nil, nil},
 		{"testing in internal", "internal/testenv/redistest", []string{"testing"}, nil, nil},
 		{"no row", "guard/mystore", nil, nil, []string{"guard/mystore has no row"}},

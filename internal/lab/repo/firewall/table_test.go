@@ -94,22 +94,22 @@ var table = []row{
 	{"internal/testenv/...", "fence/... guard/... retry internal/testenv/... internal/etcdbin github.com/jackc/pgx/v5" + shipped + goRedis + testify + system, "tests run on it"},
 }
 
-// brings tells which modules a module is known to bring into a build. One that
+// brings tells which modules a module is known to bring into a build, and whether it brings the package testing. One that
 // is missing here has come with an upgrade, and users would notice it first.
 var brings = map[string]string{
 	"github.com/gin-gonic/gin": "github.com/gabriel-vasile/mimetype github.com/gin-contrib/sse github.com/go-playground/locales " +
 		"github.com/go-playground/universal-translator github.com/go-playground/validator/v10 github.com/goccy/go-yaml github.com/leodido/go-urn " +
 		"github.com/mattn/go-isatty github.com/pelletier/go-toml/v2 github.com/quic-go/qpack github.com/quic-go/quic-go github.com/ugorji/go/codec " +
-		"go.mongodb.org/mongo-driver/v2 golang.org/x/crypto golang.org/x/net golang.org/x/sys golang.org/x/text google.golang.org/protobuf",
+		"go.mongodb.org/mongo-driver/v2 golang.org/x/crypto golang.org/x/net golang.org/x/sys golang.org/x/text google.golang.org/protobuf testing",
 	"github.com/labstack/echo/v4": "github.com/labstack/gommon github.com/mattn/go-colorable github.com/mattn/go-isatty " +
 		"github.com/valyala/bytebufferpool github.com/valyala/fasttemplate golang.org/x/crypto golang.org/x/net golang.org/x/sys golang.org/x/text",
 	"github.com/go-sql-driver/mysql": "filippo.io/edwards25519",
 	"github.com/jackc/pgx/v5":        "github.com/jackc/pgpassfile github.com/jackc/pgservicefile github.com/jackc/puddle/v2 golang.org/x/sync golang.org/x/text",
 	"github.com/redis/go-redis/v9":   "github.com/cespare/xxhash/v2 go.uber.org/atomic golang.org/x/sys",
-	"github.com/stretchr/testify":    "github.com/davecgh/go-spew github.com/pmezard/go-difflib gopkg.in/yaml.v3",
-	"go.opentelemetry.io/otel":       "github.com/cespare/xxhash/v2 github.com/go-logr/logr github.com/go-logr/stdr go.opentelemetry.io/auto/sdk",
-	"go.etcd.io/etcd/client/v3": "go.etcd.io/etcd/client/pkg/v3 github.com/coreos/go-semver github.com/coreos/go-systemd/v22 github.com/gogo/protobuf " +
-		"github.com/golang/protobuf go.uber.org/atomic go.uber.org/multierr go.uber.org/zap google.golang.org/genproto/googleapis/api " +
+	"github.com/stretchr/testify":    "go.yaml.in/yaml/v3",
+	"go.opentelemetry.io/otel":       "github.com/cespare/xxhash/v2 github.com/go-logr/logr github.com/go-logr/stdr go.opentelemetry.io/auto/sdk go.opentelemetry.io/otel/log",
+	"go.etcd.io/etcd/client/v3": "go.etcd.io/etcd/client/pkg/v3 github.com/coreos/go-semver github.com/coreos/go-systemd/v22 github.com/golang/protobuf " +
+		"github.com/grpc-ecosystem/grpc-gateway/v2 go.uber.org/multierr go.uber.org/zap google.golang.org/genproto/googleapis/api " +
 		"google.golang.org/genproto/googleapis/rpc google.golang.org/protobuf",
 	"google.golang.org/grpc": "golang.org/x/net golang.org/x/sys golang.org/x/text",
 }
