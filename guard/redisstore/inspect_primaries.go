@@ -2,16 +2,10 @@ package redisstore
 
 import (
 	"context"
-	"maps"
-	"slices"
-	"strconv"
 	"sync"
 
 	"github.com/redis/go-redis/v9"
 )
-
-// keysForAllSlots is how many numbers, counted from 0, it takes until each slot of a Cluster has one as a key.
-const keysForAllSlots = 109_758
 
 // primaries returns a client for each server that has keys.
 func (e *engine) primaries(ctx context.Context) (servers []redis.UniversalClient, err error) {
@@ -26,34 +20,50 @@ func (e *engine) primaries(ctx context.Context) (servers []redis.UniversalClient
 	return servers, err
 }
 
-// slotOwners returns the primaries that have slots. After a failover, Redis 7.0 goes on reporting the dead node as a
-// primary without any. go-redis shows its map of slots only key by key, which takes no request.
+// slotOwners returns the primaries that have slots, dead or alive. If in doubt, it returns all primaries.
+//
+// go-redis goes by CLUSTER SHARDS, in which a dead primary can lack slots for two reasons: Redis 7.0 keeps one that was
+// replaced, and Redis 8.8 omits the slots of one that was not. CLUSTER SLOTS tells them apart.
 func slotOwners(ctx context.Context, cluster *redis.ClusterClient) ([]*redis.Client, error) {
-	unseen, err := reportedPrimaries(ctx, cluster)
-	if err != nil {
-		return nil, err
+	all, err := allPrimaries(ctx, cluster)
+	if hasOwnMap := cluster.Options().ClusterSlots != nil; err != nil || hasOwnMap {
+		return all, err
 	}
-	owners := map[*redis.Client]struct{}{}
-	for key := 0; key < keysForAllSlots && len(unseen) > 0; key++ {
-		owner, err := cluster.MasterForKey(ctx, strconv.Itoa(key))
-		if err != nil { // An owner is down. It may be any of the rest, and a request to it will say so.
-			maps.Copy(owners, unseen)
-			break
+	ownsSlots := ownerAddresses(ctx, cluster)
+	var owners []*redis.Client
+	for _, node := range all {
+		if ownsSlots[node.Options().NodeAddress] {
+			owners = append(owners, node)
 		}
-		owners[owner] = struct{}{}
-		delete(unseen, owner)
 	}
-	return slices.Collect(maps.Keys(owners)), nil
+	if foundEach := len(owners) > 0 && len(owners) == len(ownsSlots); !foundEach {
+		return all, nil
+	}
+	return owners, nil
 }
 
-// reportedPrimaries reloads the map of slots first.
-func reportedPrimaries(ctx context.Context, cluster *redis.ClusterClient) (map[*redis.Client]struct{}, error) {
+// ownerAddresses is empty if it gets no answer. It asks the owner of a key, since the client might pick the dead node.
+func ownerAddresses(ctx context.Context, cluster *redis.ClusterClient) map[string]bool {
+	node, err := cluster.MasterForKey(ctx, "any")
+	if err != nil {
+		return nil
+	}
+	addresses := map[string]bool{}
+	for _, slots := range node.ClusterSlots(ctx).Val() { //nolint:staticcheck // Its successor lacks the fact.
+		if len(slots.Nodes) > 0 {
+			addresses[slots.Nodes[0].Addr] = true
+		}
+	}
+	return addresses
+}
+
+// allPrimaries reloads the client's map of slots first.
+func allPrimaries(ctx context.Context, cluster *redis.ClusterClient) (nodes []*redis.Client, err error) {
 	var mu sync.Mutex // go-redis calls for all nodes at once.
-	nodes := map[*redis.Client]struct{}{}
-	err := cluster.ForEachMaster(ctx, func(_ context.Context, node *redis.Client) error {
+	err = cluster.ForEachMaster(ctx, func(_ context.Context, node *redis.Client) error {
 		mu.Lock()
 		defer mu.Unlock()
-		nodes[node] = struct{}{}
+		nodes = append(nodes, node)
 		return nil
 	})
 	return nodes, err

@@ -2,6 +2,7 @@ package redisstore_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -58,20 +59,46 @@ func primaryOfFirstSlot(t *testing.T, node *redis.Client) string {
 	return ""
 }
 
-func TestListFindsANameOnAPrimaryWithOneSlot(t *testing.T) {
+func TestListAsksEveryPrimaryIfTheOwnersOfSlotsAreInDoubt(t *testing.T) {
 	t.Parallel()
-	const name, slot = "109757", 1469 // No smaller number has this slot, and each other slot has a smaller one.
-	small, large := redistest.Start(t), redistest.Start(t)
-	rdb := redis.NewClusterClient(&redis.ClusterOptions{ClusterSlots: func(context.Context) ([]redis.ClusterSlot, error) {
-		return []redis.ClusterSlot{
-			{End: slot - 1, Nodes: []redis.ClusterNode{{Addr: large.Addr()}}},
-			{Start: slot, End: slot, Nodes: []redis.ClusterNode{{Addr: small.Addr()}}},
-			{Start: slot + 1, End: 16383, Nodes: []redis.ClusterNode{{Addr: large.Addr()}}},
-		}, nil
-	}})
-	defer rdb.Close()
-	s := newStore(t, rdb)
-	acquire(t, s, request(name))
-	require.Contains(t, small.Keys(""), leaseKey(name))
-	assert.Equal(t, []string{name}, names(t, s))
+	primaries := redistest.Cluster(t)
+	writer := newStore(t, primaries.Client(t))
+	var want []string
+	for i := range 30 {
+		want = append(want, fmt.Sprintf("%02d", i))
+		acquire(t, writer, request(want[i]))
+	}
+	for name, owners := range map[string][]string{
+		"no answer":          nil,
+		"an unknown address": {primaries[0].Addr(), primaries[1].Addr(), "elsewhere:6379"},
+	} {
+		rdb := primaries.Client(t)
+		rdb.OnNewNode(func(node *redis.Client) { node.AddHook(claimedOwners(owners)) })
+		assert.Equal(t, want, names(t, newStore(t, rdb)), name)
+	}
+}
+
+// claimedOwners is a hook that answers CLUSTER SLOTS with these addresses, or with an error if there are none.
+type claimedOwners []string
+
+func (claimedOwners) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (claimedOwners) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
+func (owners claimedOwners) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error {
+		question, is := cmd.(*redis.ClusterSlotsCmd)
+		if !is {
+			return next(ctx, cmd)
+		}
+		if len(owners) == 0 {
+			return assert.AnError
+		}
+		for _, address := range owners {
+			question.SetVal(append(question.Val(), redis.ClusterSlot{Nodes: []redis.ClusterNode{{Addr: address}}}))
+		}
+		return nil
+	}
 }
