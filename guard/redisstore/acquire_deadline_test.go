@@ -121,7 +121,7 @@ func TestACancelIsPromptWhenThePoolIsExhausted(t *testing.T) {
 	t.Parallel()
 	s := redistest.Start(t)
 	load(t, s.Client(t))
-	rdb := s.Client(t, func(o *redis.Options) { o.PoolSize = 1 })
+	rdb := s.Client(t, func(o *redis.Options) { o.PoolSize, o.PipelinePoolSize = 1, -1 })
 	g := newGuard(t, rdb)
 	for range 3 { // the node is known to answer promptly
 		require.NoError(t, guard.Do(t.Context(), g.Name("x"), nothing))

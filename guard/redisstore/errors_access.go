@@ -84,7 +84,7 @@ func (e *engine) lostKeys(ctx context.Context, op *operation) bool {
 	if keys == nil {
 		return false
 	}
-	_, err := await(ctx, func(ctx context.Context) (any, error) { return e.rdb.Eval(ctx, "return 1", *keys).Result() })
+	_, err := await(ctx, func(ctx context.Context) (any, error) { return nil, lane.EvalNothing(ctx, e.rdb, *keys) })
 	return err != nil
 }
 

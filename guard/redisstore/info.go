@@ -34,7 +34,7 @@ func (e *engine) serverInfo(ctx context.Context, name string, sections ...string
 // info returns the given sections of INFO from one server, or the default ones.
 func (e *engine) info(ctx context.Context, server redis.UniversalClient, sections ...string) (string, error) {
 	return lane.Read(ctx, e.lanes, server, func(ctx context.Context) (string, error) {
-		return server.Info(ctx, sections...).Result()
+		return lane.Send(ctx, server, func(c redis.Cmdable) *redis.StringCmd { return c.Info(ctx, sections...) }).Result()
 	})
 }
 

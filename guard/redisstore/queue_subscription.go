@@ -52,7 +52,7 @@ func (ws *wakes) subscribe(name string) *subscription {
 	}
 	channel := ws.channel(ws.engine.lanes.Tag(node))
 	defer storekit.Recover(lane.Panicked, new(error)) // The result is nil then, and the waiter polls.
-	s = &subscription{wakes: ws, node: node, name: channel, ps: ws.engine.rdb.Subscribe(background), idle: time.Now()}
+	s = &subscription{wakes: ws, node: node, name: channel, ps: ws.engine.lanes.Subscription(channel), idle: time.Now()}
 	s.timer = time.AfterFunc(idleCheck, s.closeIdle)
 	ws.subs[node] = s
 	go func() {
@@ -133,9 +133,11 @@ func (s *subscription) run() {
 }
 
 // reconnect replaces a connection that has timed out or got an error reply, which go-redis would keep. After other
-// errors go-redis connects and subscribes again by itself.
+// errors go-redis connects and subscribes again by itself, but a Cluster may have another node for the channel by then.
 func (s *subscription) reconnect(cause error) error {
-	if !lane.IsTimeout(cause) && !lane.IsServerError(cause) {
+	keepsConnection := lane.IsTimeout(cause) || lane.IsServerError(cause)
+	_, onCluster := s.wakes.engine.rdb.(*redis.ClusterClient)
+	if !keepsConnection && !onCluster {
 		return nil
 	}
 	_ = s.ps.Close() // It may be closed already.
@@ -148,7 +150,7 @@ func (s *subscription) replace() {
 	s.wakes.mu.Lock()
 	defer s.wakes.mu.Unlock()
 	if !s.closed {
-		s.ps = s.wakes.engine.rdb.Subscribe(background)
+		s.ps = s.wakes.engine.lanes.Subscription(s.name)
 	}
 }
 

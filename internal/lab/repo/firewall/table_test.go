@@ -67,7 +67,7 @@ var table = []row{
 	{"guard/redlock", "internal/advice guard guard/internal/probe guard/internal/mirror guard/internal/ticket fence internal/runs guard/internal/storekit internal/untraced internal/optional", "one store made of several"},
 	{"guard/memstore", "guard guard/internal/waiters guard/internal/recheck guard/internal/record guard/internal/probe guard/internal/mirror fence retry guard/internal/storekit internal/optional" + system, "tests of users run with it and should build fast"},
 	{"guard/redisstore", "internal/advice guard/internal/probe guard/internal/mirror guard/internal/ticket guard/internal/overlap guard/internal/waiters guard/internal/waitlimit guard fence guard/redisstore/internal/lane internal/luatext internal/runs guard/internal/storekit internal/untraced internal/optional" + goRedis, ""},
-	{"guard/redisstore/internal/lane", "guard/internal/storekit internal/untraced" + goRedis, ""},
+	{"guard/redisstore/internal/lane", "guard/internal/storekit internal/untraced" + goRedis + goRedis + "/maintnotifications", ""},
 	{"guard/pgstore", "internal/advice guard guard/internal/probe fence internal/runs guard/internal/storekit guard/internal/safesql internal/untraced internal/optional", "database/sql is the interface to every driver"},
 	{"guard/etcdstore", "guard fence guard/etcdstore/internal/leader guard/internal/probe guard/internal/storekit internal/runs internal/untraced" + etcd, "a release freezes the internal names that it uses"},
 	{"guard/etcdstore/cmd/holdfast", "guard guard/etcdstore guard/etcdstore/internal/leader internal/command/app internal/command/stores go.uber.org/zap" + etcd, "see etcdstore"},
