@@ -9,8 +9,8 @@ require (
 	// Only the command imports the two SQL drivers.
 	github.com/go-sql-driver/mysql v1.11.0
 	github.com/jackc/pgx/v5 v5.14.1
-	// redisstore relies on this release. Before 9.24 a copy of a client lacks its hooks, and before 9.23
-	// pipelines have no pool of their own.
+	// redisstore relies on this release. Before 9.24 a copy of a client lacks its hooks. Before 9.23 pipelines have
+	// no pool of their own, so the program's blocking commands could hold up a renewal until its lock is lost.
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/robfig/cron/v3 v3.0.1
 	github.com/stretchr/testify v1.12.1

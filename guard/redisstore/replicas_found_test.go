@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -344,38 +343,12 @@ func TestDiagnoseWarnsOfAReplicaThatWasGivenUp(t *testing.T) {
 	assert.Contains(t, found[len(found)-1].Advice, "repair the replica")
 }
 
-// keyPrefix is a hook that puts "app:" before the keys of scripts.
-type keyPrefix struct{}
-
-func (keyPrefix) DialHook(next redis.DialHook) redis.DialHook { return next }
-
-func (h keyPrefix) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, cmd redis.Cmder) error { h.apply(cmd); return next(ctx, cmd) }
-}
-
-func (h keyPrefix) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return func(ctx context.Context, cmds []redis.Cmder) error {
-		for _, cmd := range cmds {
-			h.apply(cmd)
-		}
-		return next(ctx, cmds)
-	}
-}
-
-func (keyPrefix) apply(cmd redis.Cmder) {
-	if args := cmd.Args(); strings.HasPrefix(cmd.Name(), "eval") {
-		for i := range args[2].(int) {
-			args[3+i] = fmt.Sprint("app:", args[3+i])
-		}
-	}
-}
-
 func TestOnAClusterFoundReplicasConfirmTheKeysOfAHook(t *testing.T) {
 	t.Parallel()
 	primaries, replicas := redistest.ClusterWithReplicas(t)
 	rdb := primaries.Client(t)
 	s := newStore(t, rdb, redisstore.ReplicaTimeout(2*time.Second))
-	rdb.AddHook(keyPrefix{})
+	rdb.AddHook(editor{edit: prefixKeys})
 	for _, primary := range primaries {
 		inStep(t, primary, 1)
 	}

@@ -132,6 +132,7 @@ func (h *hook) take(cmd redis.Cmder) {
 func (h *hook) seen() (keys, channels map[string]bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	maps.DeleteFunc(h.keys, func(key string, _ bool) bool { return strings.HasSuffix(key, "{holdfast/hook-check/not-sent}") })
 	return maps.Clone(h.keys), maps.Clone(h.channels)
 }
 
@@ -285,26 +286,6 @@ func TestNoOptionOverflowsAnArgument(t *testing.T) {
 	assert.Positive(t, ran)
 }
 
-// namespace is a hook that puts the name of an application before the keys of scripts.
-type namespace struct{}
-
-func (namespace) DialHook(next redis.DialHook) redis.DialHook { return next }
-
-func (namespace) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, cmd redis.Cmder) error {
-		if args := cmd.Args(); cmd.Name() == "eval" || cmd.Name() == "evalsha" {
-			for i := 3; i < 3+args[2].(int); i++ {
-				args[i] = fmt.Sprint("app:", args[i])
-			}
-		}
-		return next(ctx, cmd)
-	}
-}
-
-func (namespace) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
-	return next
-}
-
 // Requests are used again, by all stores of the process.
 func TestAHookThatChangesKeysChangesThoseOfItsRequestOnly(t *testing.T) {
 	t.Parallel()
@@ -312,7 +293,7 @@ func TestAHookThatChangesKeysChangesThoseOfItsRequestOnly(t *testing.T) {
 	load(t, hooked.Client(t, redistest.Unhurried))
 	load(t, plain.Client(t, redistest.Unhurried))
 	rdb := hooked.Client(t, redistest.Unhurried)
-	rdb.AddHook(namespace{})
+	rdb.AddHook(editor{edit: prefixKeys})
 	a, b := newGuard(t, rdb), newGuard(t, plain.Client(t, redistest.Unhurried))
 	for range 20 {
 		require.NoError(t, guard.Do(t.Context(), a.Name("other"), nothing))

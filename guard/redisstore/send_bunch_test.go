@@ -32,6 +32,7 @@ func TestByDefaultEachCallNamesTheKeysOfOneName(t *testing.T) {
 	seen := &sends{}
 	rdb.AddHook(seen)
 	store := newStore(t, rdb)
+	seen.all() // New has tried the hooks.
 	together(t, store, 5, func(i int) {
 		_, err := store.Acquire(t.Context(), request(fmt.Sprint("n", i)))
 		assert.NoError(t, err)

@@ -81,22 +81,6 @@ func (q *quorum) diagnoseNodes(ctx context.Context) (each, shared guard.Findings
 	return slices.Concat(found...), shared, int(fit.Load())
 }
 
-// findSharedKeys reports each node that sees the locks of another. Addresses cannot show that: one server may
-// have several, and its databases have the same.
-func (q *quorum) findSharedKeys(ctx context.Context) (found guard.Findings) {
-	stores := make([]guard.Store, len(q.nodes))
-	for i, n := range q.nodes {
-		stores[i] = n.Store
-	}
-	for _, pair := range probe.Overlaps(ctx, stores, shortTTL) {
-		err := fmt.Errorf("%w: nodes %d and %d share their keys, so they are one server or one Cluster; "+
-			"give each node an independent server, or use that server or Cluster as one store without a Redlock",
-			guard.ErrUnsupported, q.nodes[pair[0]].number, q.nodes[pair[1]].number)
-		found = append(found, guard.Finding{Topic: "connection", Text: "the nodes are not independent", Err: err})
-	}
-	return found
-}
-
 func (n *node) diagnose(ctx context.Context) (found guard.Findings) {
 	server := fmt.Sprint("node ", n.number)
 	err := storekit.Call(panicked, func() error {

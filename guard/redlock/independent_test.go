@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/keyspace"
+	"github.com/holdfast-go/holdfast/guard/redlock"
 )
 
 // alias is another way to the data of a node.
@@ -67,5 +69,65 @@ func TestRepeatedChecksOfIndependentNodesLeaveNoLockAndFewNames(t *testing.T) {
 		}
 		assert.Less(t, names.Load(), int32(50))
 		require.NoError(t, a.List(t.Context(), func(s guard.State) bool { return assert.Fail(t, "still held", s.Name) }))
+	})
+}
+
+// located is a node that knows its server.
+type located struct {
+	*faults
+	keyspace.Support
+}
+
+func on(server string, n *faults) guard.Store {
+	return located{n, keyspace.SupportBy(func(string) keyspace.ID { return keyspace.ID{Server: server} })}
+}
+
+func TestTheFirstLockIsRefusedIfASlowerNodeSharesItsKeysAndLeavesNoLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer settle()
+		a, b := newFaults(), newFaults()
+		q, err := redlock.New([]guard.Store{on("a", a), on("b", b), on("a", alias(a, 20*time.Millisecond))})
+		require.NoError(t, err)
+		_, err = q.Acquire(t.Context(), guard.Request{Name: "x", Owner: "owner", TTL: time.Minute})
+		require.ErrorIs(t, err, guard.ErrUnsupported)
+		require.ErrorContains(t, err, "nodes 1 and 3 share their keys")
+		synctest.Sleep(time.Second)
+		for _, n := range []*faults{a, b} {
+			require.NoError(t, n.List(t.Context(), func(s guard.State) bool { return assert.Fail(t, "still held", s.Name) }))
+		}
+	})
+}
+
+func TestOnlyTheFirstLockWaitsForAFrozenNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer settle()
+		silent := newFaults()
+		silent.mode.Store(frozen)
+		q, err := redlock.New([]guard.Store{on("a", newFaults()), on("b", newFaults()), on("c", silent)})
+		require.NoError(t, err)
+		began := time.Now()
+		take(t, q, "first", "one", time.Minute)
+		assert.Equal(t, 50*time.Millisecond, time.Since(began))
+		take(t, q, "second", "two", time.Minute)
+		assert.Equal(t, 50*time.Millisecond, time.Since(began))
+	})
+}
+
+// The server of the third node gets the first one's address, as a pod can.
+func TestANodeThatHasFailedSharesNoKeysWithTheSuccessorOfItsServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer settle()
+		var first atomic.Value
+		first.Store("a")
+		moving := located{newFaults(), keyspace.SupportBy(func(string) keyspace.ID { return keyspace.ID{Server: first.Load().(string)} })}
+		third := newFaults()
+		q, err := redlock.New([]guard.Store{moving, on("b", newFaults()), on("c", third)})
+		require.NoError(t, err)
+		take(t, q, "before", "one", time.Minute)
+		third.mode.Store(refuses)
+		take(t, q, "meanwhile", "two", time.Minute)
+		synctest.Wait()
+		first.Store("c")
+		take(t, q, "after", "three", time.Minute)
 	})
 }

@@ -51,7 +51,7 @@ func isCrowded(server redis.UniversalClient) bool {
 	if stats.PipelineStats == nil {
 		return false
 	}
-	inUse := int(stats.TotalConns) - int(stats.IdleConns)
+	inUse := int(stats.TotalConns) - int(stats.IdleConns) + int(stats.PendingRequests)
 	c, showsOptions := server.(*redis.Client)
 	if !showsOptions {
 		return inUse > 0 && stats.IdleConns == 0
