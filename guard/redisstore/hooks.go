@@ -2,6 +2,7 @@ package redisstore
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/holdfast-go/holdfast/guard"
 )
@@ -12,9 +13,12 @@ const trialName = "holdfast/hook-check/not-sent"
 // checkHooks refuses a client whose hooks would split or mix keys, or store a placeholder.
 func (e *engine) checkHooks() error {
 	key := e.prefix + keyStart + trialName + keyEnds[0]
-	hooks := e.lanes.TryHooks(key)
-	e.sampleKey = hooks.StoreKeys[0]
-	missesStore := hooks.ChangeOthers && e.sampleKey == key
+	hooks := e.lanes.TryHooks(key, !e.hasPrefix)
+	missesStore := hooks.ChangeOthers && slices.Contains(hooks.StoreKeys, key)
+	e.sampleKey = key
+	if len(hooks.StoreKeys) > 0 {
+		e.sampleKey = hooks.StoreKeys[0]
+	}
 
 	switch {
 	case hooks.PrintValues:

@@ -100,8 +100,8 @@ func printArguments(args []any) {
 }
 
 func printOrPanic(args []any) {
-	if args[0] == "get" {
-		panic("the command is no *redis.StringCmd")
+	if args[0] == "evalsha" {
+		panic("the script is unknown")
 	}
 	printArguments(args)
 }
@@ -130,24 +130,24 @@ func TestNewRefusesAHookThatWouldDamageKeysOrValues(t *testing.T) {
 		options             []redisstore.Option
 		onServer, onCluster string // It is empty if New accepts the hook.
 	}{
-		"skips pipelines":              {editor{edit: prefixKeys, skipsPipelines: true}, nil, uneven, uneven},
-		"skips pipelines, with Prefix": {editor{edit: prefixKeys, skipsPipelines: true}, []redisstore.Option{prefix}, uneven, uneven},
-		"skips pipelines, and copies":  {copier{editor{edit: prefixKeys, skipsPipelines: true}}, nil, uneven, uneven},
-		"skips single commands":        {editor{edit: prefixKeys, skipsSingle: true}, nil, uneven, uneven},
-		"skips EVAL":                   {editor{edit: only("evalsha", prefixKeys)}, nil, uneven, uneven},
-		"skips EVALSHA":                {editor{edit: only("eval", prefixKeys)}, nil, uneven, uneven},
-		"skips all keys but the first": {editor{edit: prefixFirstKey}, nil, uneven, uneven},
-		"skips scripts":                {editor{edit: prefixGet}, nil, misses, misses},
-		"skips scripts, with Prefix":   {editor{edit: prefixGet}, []redisstore.Option{prefix}, "", ""},
-		"only strings":                 {editor{edit: prefixStringKeys}, nil, misses, ""},
-		"only strings, empty Prefix":   {editor{edit: prefixStringKeys}, []redisstore.Option{redisstore.Prefix("")}, "", ""},
-		"prints, and panics at GET":    {editor{edit: printOrPanic}, nil, prints, prints},
-		"prints arguments":             {editor{edit: printArguments}, nil, prints, prints},
-		"prints in pipelines":          {editor{edit: printArguments, skipsSingle: true}, []redisstore.Option{prefix}, prints, prints},
-		"all keys":                     {editor{edit: prefixKeys}, nil, "", ""},
-		"all keys, and copies":         {copier{editor{edit: prefixKeys}}, nil, "", ""},
-		"all keys, Replicas":           {editor{edit: prefixKeys}, []redisstore.Option{replicas}, "", misses},
-		"all keys, Replicas, Prefix":   {editor{edit: prefixKeys}, []redisstore.Option{replicas, prefix}, "", ""},
+		"skips pipelines":               {editor{edit: prefixKeys, skipsPipelines: true}, nil, uneven, uneven},
+		"skips pipelines, with Prefix":  {editor{edit: prefixKeys, skipsPipelines: true}, []redisstore.Option{prefix}, uneven, uneven},
+		"skips pipelines, and copies":   {copier{editor{edit: prefixKeys, skipsPipelines: true}}, nil, uneven, uneven},
+		"skips single commands":         {editor{edit: prefixKeys, skipsSingle: true}, nil, uneven, uneven},
+		"skips EVAL":                    {editor{edit: only("evalsha", prefixKeys)}, nil, uneven, uneven},
+		"skips EVALSHA":                 {editor{edit: only("eval", prefixKeys)}, nil, uneven, uneven},
+		"skips all keys but the first":  {editor{edit: prefixFirstKey}, nil, uneven, uneven},
+		"skips scripts":                 {editor{edit: prefixGet}, nil, misses, misses},
+		"skips scripts, with Prefix":    {editor{edit: prefixGet}, []redisstore.Option{prefix}, "", ""},
+		"only strings":                  {editor{edit: prefixStringKeys}, nil, misses, ""},
+		"only strings, empty Prefix":    {editor{edit: prefixStringKeys}, []redisstore.Option{redisstore.Prefix("")}, "", ""},
+		"prints, and panics at EVALSHA": {editor{edit: printOrPanic}, nil, prints, prints},
+		"prints arguments":              {editor{edit: printArguments}, nil, prints, prints},
+		"prints in pipelines":           {editor{edit: printArguments, skipsSingle: true}, []redisstore.Option{prefix}, prints, prints},
+		"all keys":                      {editor{edit: prefixKeys}, nil, "", ""},
+		"all keys, and copies":          {copier{editor{edit: prefixKeys}}, nil, "", ""},
+		"all keys, Replicas":            {editor{edit: prefixKeys}, []redisstore.Option{replicas}, "", misses},
+		"all keys, Replicas, Prefix":    {editor{edit: prefixKeys}, []redisstore.Option{replicas, prefix}, "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -217,48 +217,98 @@ func (h *logger) log(kind string, what any, err error) error {
 
 func TestALoggingHookShowsOnlySuccessesThatExplainThemselves(t *testing.T) {
 	t.Parallel()
-	rdb := redistest.ClientAt(t, "127.0.0.1:0", func(o *redis.Options) { o.Dialer = noDial(t) })
 	var log logger
-	rdb.AddHook(&log)
-	newStore(t, rdb)
+	newStore(t, offline(t, &log))
 	assert.Len(t, log.lines, 4)
 	for _, line := range log.lines {
 		assert.Regexp(t, `^(get|eval|evalsha|pipeline) .*lock:\{holdfast/hook-check/not-sent\}.*: error <nil>$`, line)
 	}
 }
 
-// lookup is a hook that asks the server before each script call.
-type lookup struct {
-	editor
-	answers *[]string
+// around is a hook that handles single commands with a function.
+type around func(ctx context.Context, cmd redis.Cmder, next redis.ProcessHook) error
+
+func (around) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (h around) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
+	return func(ctx context.Context, cmd redis.Cmder) error { return h(ctx, cmd, next) }
 }
 
-func (h lookup) ProcessHook(next redis.ProcessHook) redis.ProcessHook {
-	return func(ctx context.Context, cmd redis.Cmder) error {
-		if scriptKeys(cmd.Args()) != nil {
-			own := redis.NewStringCmd(ctx, "get", "tenant")
-			if err := next(ctx, own); err != nil {
-				return err
-			}
-			*h.answers = append(*h.answers, own.Val())
-		}
+func (around) ProcessPipelineHook(redis.ProcessPipelineHook) redis.ProcessPipelineHook { return nil }
+
+// offline returns a client with these hooks that must not dial.
+func offline(t *testing.T, hooks ...redis.Hook) *redis.Client {
+	t.Helper()
+	rdb := redistest.ClientAt(t, "127.0.0.1:0", func(o *redis.Options) { o.Dialer = noDial(t) })
+	for _, hook := range hooks {
+		rdb.AddHook(hook)
+	}
+	return rdb
+}
+
+func TestAHookGetsNoMadeUpAnswerToItsOwnCommandDuringNew(t *testing.T) {
+	t.Parallel()
+	var errs []error
+	newStore(t, offline(t, around(func(ctx context.Context, cmd redis.Cmder, next redis.ProcessHook) error {
+		errs = append(errs, next(ctx, redis.NewStringCmd(ctx, "get", "tenant")))
 		return next(ctx, cmd)
+	})))
+	require.NotEmpty(t, errs)
+	for _, err := range errs {
+		assert.ErrorContains(t, err, "no command is sent while New checks the hooks")
 	}
 }
 
-func TestAHookGetsRealAnswersToItsOwnCommandsDuringNew(t *testing.T) {
+func TestNewFindsAHarmfulHookWhereverItStands(t *testing.T) {
 	t.Parallel()
-	rdb := redistest.Start(t).Client(t)
-	require.NoError(t, rdb.Set(t.Context(), "tenant", "shop", 0).Err())
-	var answers []string
-	rdb.AddHook(lookup{editor{skipsPipelines: true}, &answers})
-	newStore(t, rdb)
-	assert.Equal(t, []string{"shop", "shop"}, answers)
+	harmful := editor{edit: prefixKeys, skipsPipelines: true}
+	ownContext := around(func(_ context.Context, cmd redis.Cmder, next redis.ProcessHook) error { return next(t.Context(), cmd) })
+	byType := around(func(ctx context.Context, cmd redis.Cmder, next redis.ProcessHook) error {
+		if _, returnsText := cmd.(*redis.StringCmd); returnsText {
+			prefixEach(cmd.Args()[1:2])
+		}
+		return next(ctx, cmd)
+	})
+	used := offline(t)
+	newStore(t, used)
+	used.AddHook(harmful)
+	for name, rdb := range map[string]redis.UniversalClient{
+		"behind a hook with its own context": offline(t, ownContext, harmful),
+		"added after another store":          used,
+		"behind a wrapper":                   &struct{ *redis.Client }{offline(t, harmful)},
+		"behind two wrappers":                embedding{embedding{offline(t, harmful)}},
+		"going by the type of a command":     offline(t, byType),
+	} {
+		_, err := redisstore.New(rdb)
+		assert.ErrorIs(t, err, guard.ErrInvalid, name)
+	}
+}
+
+// A circuit breaker or a rate limiter may do so.
+func TestNewAcceptsAGoodHookBehindOneThatFailsSomeCommands(t *testing.T) {
+	t.Parallel()
+	good := editor{edit: func(args []any) { prefixKeys(args); prefixGet(args) }}
+	for _, allowed := range []string{"get", "eval", "evalsha"} {
+		limiter := failing{around(func(ctx context.Context, cmd redis.Cmder, next redis.ProcessHook) error {
+			if cmd.Name() != allowed {
+				return assert.AnError
+			}
+			return next(ctx, cmd)
+		})}
+		newStore(t, offline(t, limiter, good))
+	}
+}
+
+// failing also fails all pipelines.
+type failing struct{ around }
+
+func (failing) ProcessPipelineHook(redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return func(context.Context, []redis.Cmder) error { return assert.AnError }
 }
 
 func TestAHookThatBlocksDelaysNewByASecond(t *testing.T) {
 	t.Parallel()
-	rdb := redistest.ClientAt(t, "127.0.0.1:0", func(o *redis.Options) { o.Dialer = noDial(t) })
+	rdb := offline(t)
 	synctest.Test(t, func(t *testing.T) {
 		rdb.AddHook(editor{edit: func([]any) { <-t.Context().Done() }})
 		began := time.Now()

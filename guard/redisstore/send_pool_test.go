@@ -56,6 +56,18 @@ func TestBlockingCommandsHoldUpNoRequestOfALock(t *testing.T) {
 			s := redistest.Start(t)
 			return struct{ redis.UniversalClient }{s.Client(t, onlyWorkers)}, s
 		},
+		"wrapper with a private field": func(t *testing.T) (redis.UniversalClient, *redistest.Server) {
+			type private = redis.UniversalClient
+			s := redistest.Start(t)
+			return struct{ private }{s.Client(t, onlyWorkers)}, s
+		},
+		"wrapper around a Cluster": func(t *testing.T) (redis.UniversalClient, *redistest.Server) {
+			nodes := redistest.Cluster(t)
+			rdb := nodes.Client(t, func(o *redis.ClusterOptions) { o.PoolSize, o.PoolTimeout = workers, time.Hour })
+			openIdle := func(ctx context.Context, node *redis.Client) error { return node.Ping(ctx).Err() }
+			require.NoError(t, rdb.ForEachMaster(t.Context(), openIdle))
+			return &struct{ *redis.ClusterClient }{rdb}, nodes.Of("x")
+		},
 		"Cluster": func(t *testing.T) (redis.UniversalClient, *redistest.Server) {
 			nodes := redistest.Cluster(t)
 			return nodes.Client(t, func(o *redis.ClusterOptions) { o.PoolSize, o.PoolTimeout = workers, time.Hour }), nodes.Of("x")

@@ -49,11 +49,13 @@ func (r *round) checkIndependence(ctx context.Context) error {
 	return nil
 }
 
-// awaitIntroductions waits for the nodes that can say where their keys are. It leaves the caller most of its time.
+// awaitIntroductions waits for the nodes that can say where their keys are. It leaves the caller nine tenths of its time.
 func (r *round) awaitIntroductions(ctx context.Context) {
-	ctx, cancel := briefly(ctx)
-	defer cancel()
-	ctx, cancel = context.WithTimeout(ctx, min(introductionTime, r.request.TTL/10))
+	limit := min(introductionTime, r.request.TTL/10)
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/10)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	knowsKeyspace := func(s *slot) bool { return s.node.keyspace != nil }
 	_ = r.collect(ctx, func() bool { return r.countIf(pending, knowsKeyspace) == 0 }) // A later round sees the others.

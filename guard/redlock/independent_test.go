@@ -113,6 +113,22 @@ func TestOnlyTheFirstLockWaitsForAFrozenNode(t *testing.T) {
 	})
 }
 
+func TestTheFirstLockKeepsMostOfAShortDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		defer settle()
+		silent := newFaults()
+		silent.mode.Store(frozen)
+		q, err := redlock.New([]guard.Store{on("a", newFaults()), on("b", newFaults()), on("c", silent)})
+		require.NoError(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), 40*time.Millisecond)
+		defer cancel()
+		began := time.Now()
+		_, err = q.Acquire(ctx, guard.Request{Name: "x", Owner: "owner", TTL: time.Minute})
+		require.NoError(t, err)
+		assert.Equal(t, 4*time.Millisecond, time.Since(began))
+	})
+}
+
 // The server of the third node gets the first one's address, as a pod can.
 func TestANodeThatHasFailedSharesNoKeysWithTheSuccessorOfItsServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

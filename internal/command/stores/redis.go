@@ -30,7 +30,7 @@ func openRedis(c Config, addresses []Address) (*Store, error) {
 	if len(addresses) > 1 {
 		return openRedlock(c, addresses)
 	}
-	r, err := newRedis(addresses[0], nil, redisstore.Prefix(c.Prefix))
+	r, err := newRedis(addresses[0], redisstore.Prefix(c.Prefix))
 	if err != nil {
 		return nil, err
 	}
@@ -46,9 +46,7 @@ type redisServer struct {
 	store   *redisstore.Store
 }
 
-type connectHook = func(context.Context, *redis.Conn) error
-
-func newRedis(a Address, onConnect connectHook, options ...redisstore.Option) (*redisServer, error) {
+func newRedis(a Address, options ...redisstore.Option) (*redisServer, error) {
 	more, maxTTL, err := takeStoreOptions(a.Query)
 	if err != nil {
 		return nil, err
@@ -58,7 +56,7 @@ func newRedis(a Address, onConnect connectHook, options ...redisstore.Option) (*
 	}
 	hidden(a.Password) // This may be that of the Sentinels.
 	r := &redisServer{address: a, options: append(more, options...), maxTTL: maxTTL}
-	if r.client, err = redisClient(a, onConnect); err != nil {
+	if r.client, err = redisClient(a); err != nil {
 		return nil, errors.New("the Redis client refuses this URL; a socket cannot be a Sentinel or a Cluster")
 	}
 	if r.store, err = redisstore.New(r.client, r.options...); err != nil {

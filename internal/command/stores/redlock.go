@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/guard/redlock"
-	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
 func openRedlock(c Config, addresses []Address) (_ *Store, err error) {
@@ -29,11 +27,14 @@ func openRedlock(c Config, addresses []Address) (_ *Store, err error) {
 		}
 	}()
 	var nodes []guard.Store
+	numbers := map[string]int{} // The Redlock itself finds a server that is given under two names.
 	for i, a := range addresses {
-		if err := q.claim(cmp.Or(strings.Join(a.Hosts, ""), a.Path)+" "+a.Query.Get("master_name"), i+1); err != nil {
-			return nil, err
+		server := cmp.Or(strings.Join(a.Hosts, ""), a.Path) + " " + a.Query.Get("master_name")
+		if first, given := numbers[server]; given {
+			return nil, fmt.Errorf("URLs %d and %d are the same Redis, but a Redlock needs independent servers", first, i+1)
 		}
-		r, err := newRedis(a, q.identify(i+1), redisstore.Prefix(c.Prefix), redisstore.RestartGrace())
+		numbers[server] = i + 1
+		r, err := newRedis(a, redisstore.Prefix(c.Prefix), redisstore.RestartGrace())
 		if err != nil {
 			return nil, fmt.Errorf("URL %d: %w", i+1, err)
 		}
@@ -50,32 +51,7 @@ func openRedlock(c Config, addresses []Address) (_ *Store, err error) {
 // quorum owns the connections of a Redlock.
 type quorum struct {
 	clients []redis.UniversalClient
-	servers sync.Map     // from an address or a run_id to the number of its URL
 	calls   atomic.Int64 // in flight
-	warned  sync.Once
-}
-
-func (q *quorum) claim(server string, number int) error {
-	if first, _ := q.servers.LoadOrStore(server, number); first != number {
-		return fmt.Errorf("URLs %d and %d are the same Redis, but a Redlock needs independent servers", first, number)
-	}
-	return nil
-}
-
-// identify denies a second vote to a server that is given under two names.
-func (q *quorum) identify(number int) connectHook {
-	return func(ctx context.Context, conn *redis.Conn) error {
-		info := conn.InfoMap(ctx, "server")
-		id := info.Item("Server", "run_id")
-		if id == "" {
-			return info.Err()
-		}
-		err := q.claim(id, number)
-		if err != nil {
-			q.warned.Do(func() { cli.Warn("%v; it has only one vote", err) })
-		}
-		return err
-	}
 }
 
 // close gives the slower servers up to 250 ms. A call returns once a majority has answered, and a

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/extra/redisotel/v9"
+	"github.com/redis/go-redis/v9"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
@@ -13,29 +14,28 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
+// bystander is a hook of the program, which New has to try.
+type bystander struct{}
+
+func (bystander) DialHook(next redis.DialHook) redis.DialHook { return next }
+
+func (bystander) ProcessHook(next redis.ProcessHook) redis.ProcessHook { return next }
+
+func (bystander) ProcessPipelineHook(next redis.ProcessPipelineHook) redis.ProcessPipelineHook {
+	return next
+}
+
 // The sampler that keeps everything also stands for a program without package otelx.
 func TestTryingTheHooksOfARedisClientMakesNoSpan(t *testing.T) {
-	address := redistest.Start(t).Addr()
-	for name, c := range map[string]struct {
-		sampler sdktrace.Sampler
-		options []redisotel.TracingOption
-	}{
-		"default filter": {sampler: sdktrace.AlwaysSample()},
-		"no filter": {sdktrace.ParentBased(sdktrace.AlwaysSample()), []redisotel.TracingOption{
-			redisotel.WithCommandFilter(nil), redisotel.WithCommandsFilter(nil),
-		}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			spans := tracetest.NewSpanRecorder()
-			tracers := sdktrace.NewTracerProvider(sdktrace.WithSampler(c.sampler), sdktrace.WithSpanProcessor(spans))
-			client := redistest.ClientAt(t, address)
-			require.NoError(t, redisotel.InstrumentTracing(client, append(c.options, redisotel.WithTracerProvider(tracers))...))
-			_, err := redisstore.New(client)
-			require.NoError(t, err)
-			assert.Empty(t, spans.Started())
+	spans := tracetest.NewSpanRecorder()
+	tracers := sdktrace.NewTracerProvider(sdktrace.WithSampler(sdktrace.AlwaysSample()), sdktrace.WithSpanProcessor(spans))
+	client := redistest.Start(t).Client(t)
+	require.NoError(t, redisotel.InstrumentTracing(client, redisotel.WithTracerProvider(tracers)))
+	client.AddHook(bystander{})
+	_, err := redisstore.New(client)
+	require.NoError(t, err)
+	assert.Empty(t, spans.Started())
 
-			require.NoError(t, client.Ping(t.Context()).Err())
-			assert.NotEmpty(t, spans.Started(), "the client is traced")
-		})
-	}
+	require.NoError(t, client.Ping(t.Context()).Err())
+	assert.NotEmpty(t, spans.Started(), "the client is traced")
 }

@@ -52,12 +52,16 @@ func isCrowded(server redis.UniversalClient) bool {
 		return false
 	}
 	inUse := int(stats.TotalConns) - int(stats.IdleConns) + int(stats.PendingRequests)
-	c, showsOptions := server.(*redis.Client)
-	if !showsOptions {
+	var size, limit int
+	switch c := unwrap(server).(type) {
+	case *redis.Client:
+		size, limit = c.Options().PoolSize, c.Options().MaxActiveConns
+	case *redis.ClusterClient: // The statistics are those of all nodes, and the connections in use may lead to one.
+		size, limit = c.Options().PoolSize, c.Options().MaxActiveConns
+	default:
 		return inUse > 0 && stats.IdleConns == 0
 	}
-	size := c.Options().PoolSize
-	if limit := c.Options().MaxActiveConns; limit > 0 {
+	if limit > 0 {
 		size = min(size, limit)
 	}
 	return inUse > size/2
