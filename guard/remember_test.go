@@ -20,7 +20,7 @@ import (
 
 type rates struct {
 	EUR    float64
-	secret int // JSON drops it
+	secret int `json:"-"`
 }
 
 // 1,000 callers in ten processes, one call to the bank, and all have its answer at once.

@@ -9,20 +9,28 @@ import (
 	"strings"
 )
 
-var errUnrelated = errors.New("they have no field in common")
+var errUnrelated = errors.New("the JSON and the type have no field in common")
 
 // Decode reads text as a T. A struct may have more or fewer fields than the stored object, as
 // in a rolling deploy, but it must share one. The same goes for a list or map of structs.
 func Decode[T any](text string) (T, error) {
 	var v, zero T
-	if err := unmarshal([]byte(text), &v); err != nil {
+	if err := decode([]byte(text), reflect.ValueOf(&v).Elem()); err != nil {
 		return zero, err
 	}
-	var stored any
-	if blank(reflect.ValueOf(&v)) && json.Unmarshal([]byte(text), &stored) == nil && unrelated(reflect.TypeFor[T](), stored) {
-		return zero, errUnrelated
-	}
 	return v, nil
+}
+
+// decode reads text into v, which has an address.
+func decode(text []byte, v reflect.Value) error {
+	if err := unmarshal(text, v.Addr().Interface()); err != nil {
+		return err
+	}
+	var stored any
+	if blank(v) && json.Unmarshal(text, &stored) == nil && unrelated(v.Type(), stored) {
+		return errUnrelated
+	}
+	return nil
 }
 
 // unmarshal is [json.Unmarshal] with errors that do not quote text, since errors end up in logs and spans.
