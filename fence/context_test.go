@@ -103,7 +103,7 @@ func TestSeveralLocksCountTogether(t *testing.T) {
 	inner := fence.NewContext(fence.By(ctx, "a", "b"), fence.Grant{Name: "c", Token: 9}, nil)
 	got, err := fence.Grants(inner)
 	require.NoError(t, err)
-	assert.Equal(t, []fence.Grant{{Name: "c", Token: 9}}, got, "a lock that was taken later counts alone")
+	assert.Equal(t, []fence.Grant{a, b, {Name: "c", Token: 9}}, got, "a lock that was taken later counts too")
 }
 
 func TestGrantWithoutTokenHidesTheOthersButNotByName(t *testing.T) {
@@ -209,4 +209,16 @@ func BenchmarkGateRaise(b *testing.B) {
 	for b.Loop() {
 		_ = gate.Raise(ctx)
 	}
+}
+
+func TestOnlyTheInnermostGrantOfANameCounts(t *testing.T) {
+	b, inner := fence.Grant{Name: "b", Token: 3}, fence.Grant{Name: "a", Token: 2}
+	ctx := fence.NewContext(fence.NewContext(fence.NewContext(t.Context(), fence.Grant{Name: "a", Token: 7}, nil), b, nil), inner, nil)
+	got, err := fence.Grants(ctx)
+	require.NoError(t, err)
+	assert.Equal(t, []fence.Grant{b, inner}, got)
+
+	got, err = fence.Grants(fence.NewContext(fence.NewContext(ctx, fence.Grant{}, nil), b, nil))
+	require.NoError(t, err)
+	assert.Equal(t, []fence.Grant{b}, got, "a grant without a token hides those around it")
 }

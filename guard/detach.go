@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
@@ -29,7 +28,7 @@ func (d *detached) Value(key any) any {
 	switch {
 	case key == (originKey{}):
 		return d.origin
-	case key == [0]fence.Grant{}, scope.IsKey(key):
+	case scope.IsKey(key):
 		return nil
 	}
 	return d.Context.Value(key)

@@ -28,6 +28,7 @@ type plan struct {
 	attemptTimeout time.Duration    // An unanswered request is repeated after this; 0 means requestTimeout.
 	poll           time.Duration    // A Redlock, or a store that notifies no waiter, is asked at least this often; 0 means no limit.
 	ownLease       bool             // The lease serves this call alone, which waits for its release.
+	elects         bool             // The lock says who runs, so fences leave the data to the locks inside it.
 	patient        bool             // WaitBy does not apply.
 	ownLabel       bool             // The call does not inherit a request with another label.
 	settles        func(State) bool // It reports whether a cool-down is all that the caller needs.

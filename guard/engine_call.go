@@ -8,6 +8,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard/internal/overlap"
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
+	"github.com/holdfast-go/holdfast/internal/grants"
 )
 
 // call is one use of a lock: it waits for its turn, holds the lease while the work runs, and releases it.
@@ -31,9 +32,10 @@ type call struct {
 	overtime *overtime               // It is nil unless the work may outlast its caller. Setting it needs Guard.mu.
 
 	// Any goroutine may use these at any time.
-	nest       atomic.Pointer[nest]            // It is shared with the calls inside the work, once one needs it.
-	fenced     atomic.Pointer[context.Context] // It is work with the fencing grant, once the work has asked for that.
-	progressed atomic.Bool                     // A call inside the work has begun its own work.
+	nest       atomic.Pointer[nest]         // It is shared with the calls inside the work, once one needs it.
+	fenced     atomic.Pointer[grants.Layer] // It is work with the fencing grant, once the work has asked for that.
+	progressed atomic.Bool                  // A call inside the work has begun its own work.
+	lossFound  atomic.Bool                  // The release has found that the lease was lost.
 
 	overlapCheck atomic.Pointer[overlap.Check] // The store may set it during a release that does not find the lease.
 

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/holdfast-go/holdfast/fence"
 )
 
 // group is several calls that guard one piece of work.
@@ -67,7 +65,7 @@ func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(conte
 		}
 	}
 	last := calls[len(calls)-1]
-	fenced, stop := context.WithCancel(fencedBy(last.work, calls)) // Done and Err need not pass each grant.
+	fenced, stop := context.WithCancel(fencedBy(last.work, calls)) // It ends before any of the leases is released.
 	defer stop()
 	last.work, together.group.last = fenced, last
 	last.noteProgress()
@@ -118,20 +116,6 @@ func (g *group) loseTogether() (stop func()) {
 			<-released
 		}
 	}
-}
-
-// fencedBy adds the tokens of calls to ctx, so that a fence checks all of them.
-func fencedBy(ctx context.Context, calls []*call) context.Context {
-	var names []string
-	for _, c := range calls {
-		if c.token() != 0 {
-			ctx, names = c.withGrant(ctx), append(names, c.name)
-		}
-	}
-	if names == nil {
-		return ctx
-	}
-	return fence.By(ctx, names...)
 }
 
 // finishAll releases the leases at the same time, so that their time limits do not add up.

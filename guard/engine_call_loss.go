@@ -131,6 +131,7 @@ func (c *call) lostAtRelease(l *Lease, err error) *LostError {
 	if mayHaveEndedAfterWork && !c.takenDuringWork(l, lost.Reason) {
 		return nil
 	}
+	c.lossFound.Store(true)
 	c.report(Event{Kind: Lost, Token: lost.Token, Err: lost})
 	return lost
 }

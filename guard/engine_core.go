@@ -49,7 +49,7 @@ type core struct {
 	sweep                       // It ends the requests of the fast path, and each first release, at their time limits.
 
 	shared  map[string]sharedName  // It counts the holders of each name's permits in this process.
-	floors  map[string]fence.Token // It has the lowest token for a name's next grant, see [call.onStaleToken].
+	floors  map[string]fence.Token // It has the lowest token for a name's next grant, see [call.Refused].
 	streaks map[string]streak      // It counts the short calls in a row for names that may be kept.
 	kept    int                    // This many queues have a kept lease.
 

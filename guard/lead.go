@@ -7,7 +7,7 @@ import (
 )
 
 // A leader waits for its release, which may be the first to show that the term was lost.
-var leading = &plan{ownLease: true, ownLabel: true, patient: true, endless: true}
+var leading = &plan{ownLease: true, elects: true, ownLabel: true, patient: true, endless: true}
 
 // Lead waits until this process is the leader, and runs fn. Call it on every replica. The
 // context that fn gets ends when leadership is lost; once fn has returned Lead waits for its

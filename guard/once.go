@@ -103,7 +103,7 @@ const longestOutage = 100 * 366 * 24 * time.Hour
 func (o *once) do(ctx context.Context, fn func(context.Context) error) (bool, error) {
 	p := &plan{
 		outage: max(outageLimit, min(o.name.waits(), longestOutage)), attemptTimeout: 1500 * time.Millisecond, ownLease: true,
-		settles: func(s State) bool { return s.Rests },
+		elects: true, settles: func(s State) bool { return s.Rests },
 	}
 	// The tag tells others that this lease is no run until the record says so.
 	_, p.tagged = As[Saver](o.name.guard.store)

@@ -59,8 +59,7 @@ func (once) NoRetry() bool { return true }
 // If Redis does not answer, the script may have run, or may run later. It is not sent again. Return
 // the error, and begin anew under a new grant: that keeps a late script out.
 //
-// Under guard.All it raises the marks of all names. Of locks that were taken one inside the
-// other the innermost one counts, see fence.By.
+// Under several locks it raises the marks of all of them, see fence.Grants.
 func (s *Script) Run(ctx context.Context, rdb redis.UniversalClient, marks string, keys []string, args ...any) *redis.Cmd {
 	grants, err := fence.Grants(ctx)
 	if err != nil {

@@ -149,3 +149,17 @@ func TestScriptRaisesTheMarksOfTenThousandNames(t *testing.T) {
 	}))
 	assert.EqualValues(t, len(names), rdb.HLen(t.Context(), key+"/marks").Val())
 }
+
+func TestScriptDoesNotRunForAStaleHolderOfAnOuterLock(t *testing.T) {
+	rdb, key := redistest.Shared(t).Client(t), redistest.Unique(t)
+	run := func(ctx context.Context) error { return incr.Run(ctx, rdb, key+"/marks", []string{key}).Err() }
+	nested := fence.NewContext(under(t, "order", 33, "a"), fence.Grant{Name: "customer", Token: 5, Owner: "a"}, nil)
+	require.NoError(t, run(nested))
+	require.NoError(t, run(under(t, "order", 34, "b")))
+
+	var stale *fence.StaleError
+	require.ErrorAs(t, run(nested), &stale)
+	assert.Equal(t, fence.StaleError{Name: "order", Presented: 33, Seen: 34}, *stale)
+	assert.Equal(t, "2", rdb.Get(t.Context(), key).Val())
+	require.NoError(t, run(fence.By(nested, "customer")))
+}

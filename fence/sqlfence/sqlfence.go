@@ -59,6 +59,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync/atomic"
 
 	"github.com/holdfast-go/holdfast/fence"
 )
@@ -116,8 +117,7 @@ func (f *Fence) Schema() string { return f.sql.schema }
 // Another transaction that raises the same mark waits until tx has ended. So inside tx do not
 // wait for a service that raises it, too: it would wait for tx.
 //
-// Under guard.All it raises the marks of all names. Of locks that were taken one inside the
-// other the innermost one counts, see fence.By.
+// Under several locks it raises the marks of all of them, see fence.Grants.
 func (f *Fence) Raise(ctx context.Context, tx *sql.Tx) error {
 	return f.RaiseIn(ctx, tx)
 }
@@ -147,7 +147,7 @@ func raiseTo(ctx context.Context, store raiser, grant fence.Grant) error {
 	return fence.Check(mark, grant)
 }
 
-// opened marks the context of a transaction.
+// opened marks the context of a transaction. Its value says whether that has ended.
 type opened struct {
 	fence *Fence
 	db    *sql.DB
@@ -162,8 +162,8 @@ type opened struct {
 // the database: MySQL ends the transaction at a deadlock, and what fn did next would count
 // at once.
 //
-// fn's context is for its work. InTx with it, under the same lock, is an error: it would wait
-// for the transaction that is open.
+// fn's context is for its work. InTx with it is an error while the first transaction is open and the two have a lock
+// in common, such as an outer one: it would wait for that transaction.
 //
 // The transaction has the isolation level that is db's default. For another one use
 // BeginTx and Raise.
@@ -172,13 +172,16 @@ func (f *Fence) InTx(ctx context.Context, db *sql.DB, fn func(context.Context, *
 	if err != nil {
 		return err
 	}
+	var ended atomic.Bool // fn may pass its context to work that runs after the commit.
+	defer ended.Store(true)
 	inside := ctx
 	for _, grant := range grants {
 		here := opened{f, db, grant.Name}
-		if ctx.Value(here) != nil {
-			return fmt.Errorf("sqlfence: a transaction under the lock %q is open already, and this one would wait for it: use the first one", grant.Name)
+		if other, nested := ctx.Value(here).(*atomic.Bool); nested && !other.Load() {
+			return fmt.Errorf("sqlfence: a transaction under the lock %q is open already, and this one would wait for it: "+
+				"use the first one, or select other locks with fence.By", grant.Name)
 		}
-		inside = context.WithValue(inside, here, true)
+		inside = context.WithValue(inside, here, &ended)
 	}
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {

@@ -17,7 +17,7 @@ const tokenKey = "fencing-token"
 //
 //	reply, err := stock.Reserve(grpcguard.Present(ctx), request)
 //
-// Under several locks, also those of guard.All, the innermost one counts: see fence.By. The owner
+// Under several locks, also those of guard.All, it sends the innermost one: see fence.By. The owner
 // stays secret, see fence.Grant.Public. Without a lock no grant is sent.
 func Present(ctx context.Context) context.Context {
 	md, sent := metadata.FromOutgoingContext(ctx) // a copy

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/grants"
 	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
@@ -70,7 +71,8 @@ var (
 // guard.RunToCompletion has no effect on Idempotent, whose handler runs under no lock. To let the handler
 // outlast the request's deadline, put [New] with that option after Idempotent.
 //
-// The handler gets no fencing token from Idempotent. If the store fails just as a key is claimed, repeats may get the
+// The handler gets no fencing token from Idempotent. A fence checks the locks around Idempotent only while the handler
+// holds no other, see fence.Grants. If the store fails just as a key is claimed, repeats may get the
 // 500 although the handler never ran. A response that is stored in the background is replayed from then on, even to
 // a client that has had the 500, but guard.Guard.Close does not wait for that and may cut it short.
 //
@@ -164,6 +166,8 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 		m.refuse(w, r, body, notProcessed(cause))
 		return
 	}
+	// A lock around the middleware is often that of the key, which would leave a fence one mark for each request.
+	ctx = grants.Yield(ctx)
 	var lost atomic.Bool
 	ctx = context.WithValue(context.WithValue(ctx, claimedKey{name: c.name.String()}, true), lostKey{}, &lost)
 	out := newCapture(w, r)

@@ -25,12 +25,12 @@ const (
 // may lack a row.
 var table = []row{
 	{".", "", "documentation and a tour for readers"},
-	{"fence", "", "a storage that checks tokens needs nothing else of ours"},
+	{"fence", "internal/grants", "a storage that checks tokens needs no lock and no store"},
 	{"fence/sqlfence", "fence", "database/sql is the interface to every driver"},
 	{"fence/redisfence", "guard fence internal/luatext" + goRedis, ""},
 	{"retry", "internal/jitter internal/backoffmark" + backoff, "one set of schedules, from outside"},
 
-	{"guard", "guard/internal/... internal/advice internal/backoffmark internal/runs internal/scope internal/spelling fence retry internal/untraced internal/optional" + system, "closures know stores through Store alone; no client, no telemetry, no transport"},
+	{"guard", "guard/internal/... internal/advice internal/backoffmark internal/grants internal/runs internal/scope internal/spelling fence retry internal/untraced internal/optional" + system, "closures know stores through Store alone; no client, no telemetry, no transport"},
 	{"guard/internal/renew", "internal/jitter internal/untraced" + system, "it knows no store and no line"},
 	{"guard/internal/health", "", "it judges times and knows no store"},
 	{"guard/internal/collapse", "", "it judges times and knows no queue"},
@@ -41,6 +41,7 @@ var table = []row{
 	{"internal/jitter", "", "it only draws random durations"},
 	{"internal/luatext", "", "it only removes the comments of scripts"},
 	{"internal/scope", "", "it only defines contexts, their keys, and errors to match"},
+	{"internal/grants", "internal/scope", "it only keeps grants in a context"},
 	{"internal/spelling", "", "it only converts text"},
 	{"internal/optional", "fence", "it only defines interfaces"},
 	{"internal/credential", "", "it only hashes text"},
@@ -77,7 +78,7 @@ var table = []row{
 	{"guard/guardtest", "guard guard/casstore guard/internal/cas guard/internal/record guard/internal/storekit guard/job fence retry" + testify, "the one public package for test code"},
 
 	{"otelx", "guard fence internal/untraced" + telemetry, "the API only: choosing an SDK is the application's part"},
-	{"middleware/httpguard", "guard fence retry internal/credential internal/httpadapter internal/scope internal/spelling", "an HTTP service must not build gRPC"},
+	{"middleware/httpguard", "guard fence retry internal/credential internal/grants internal/httpadapter internal/scope internal/spelling", "an HTTP service must not build gRPC"},
 	{"middleware/ginguard", "guard middleware/httpguard internal/httpadapter github.com/gin-gonic/gin", "the rules stay in httpguard; a release freezes the internal names that it uses"},
 	{"middleware/echoguard", "guard middleware/httpguard middleware/echoguard/internal/adapter github.com/labstack/echo/v5", "a service on echo 5 must not build echo 4"},
 	{"middleware/echoguard/echo4guard", "guard middleware/httpguard middleware/echoguard/internal/adapter github.com/labstack/echo/v4", "a service on echo 4 must not build echo 5"},

@@ -45,6 +45,8 @@ func TestRealDatabases(t *testing.T) {
 		{"InTx ends what it began", inTxEnds},
 		{"a refused InTx holds nothing", refusedInTxHoldsNothing},
 		{"InTx within InTx is refused", inTxWithinInTxIsRefused},
+		{"a stale holder of an outer lock is refused", staleOuterLockIsRefused},
+		{"an outer lock allows one transaction at a time", outerLockAllowsOneTransactionAtATime},
 	}
 	for _, d := range []struct {
 		dialect sqlfence.Dialect

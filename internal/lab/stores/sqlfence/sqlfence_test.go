@@ -148,7 +148,7 @@ func secondMarkIsReadAsItIs(t *testing.T, db database) {
 	ctx := under(under(t.Context(), a, 33, "x"), b, 5, "x")
 	require.NoError(t, db.fences.InTx(fence.By(ctx, a), db.DB, func(context.Context, *sql.Tx) error { return nil }))
 	tx := db.begin(ctx, t)
-	require.NoError(t, db.fences.Raise(ctx, tx))
+	require.NoError(t, db.fences.Raise(fence.By(ctx, b), tx))
 	require.NoError(t, db.fences.InTx(under(t.Context(), a, 34, "y"), db.DB, func(context.Context, *sql.Tx) error { return nil }))
 	require.Error(t, db.fences.Raise(fence.By(ctx, a), tx))
 }
