@@ -15,6 +15,13 @@ const (
 	hashed   = "~"       // starts an owner that is a hash; no lock makes such owners
 )
 
+// These limit the text of a grant, in bytes. A storage keeps the name and the holder for good.
+const (
+	maxName   = 512  // No lock has a longer name.
+	maxHolder = 255  // The table of sqlfence has room for no more.
+	maxText   = 4096 // Both fit even if each of their bytes is escaped.
+)
+
 // Public returns g with a hash in place of its owner. It still tells two holders with
 // one token apart, and may be stored or sent where the owner itself must stay
 // unknown. [Check] takes an owner and its hash for the same.
@@ -44,15 +51,22 @@ func (g Grant) MarshalText() ([]byte, error) {
 }
 
 // UnmarshalText sets g to the grant that [Grant.MarshalText] was called for, with the
-// holder as its Owner. Empty text is the zero Grant. After an error g is what it was.
+// holder as its Owner. Empty text is the zero Grant. It refuses a name of over 512 bytes, which no lock has, a
+// holder of over 255 and a text of over 4,096. After an error g is what it was.
 func (g *Grant) UnmarshalText(text []byte) error {
 	if len(text) == 0 {
 		*g = Grant{}
 		return nil
 	}
+	if len(text) > maxText {
+		return errTooLong
+	}
 	digits, with, err := mime.ParseMediaType(string(text))
 	if err != nil || with["name"] == "" || !utf8.ValidString(with["name"]) {
 		return errMalformed
+	}
+	if len(with["name"]) > maxName || len(with["holder"]) > maxHolder {
+		return errTooLong
 	}
 	n, err := strconv.ParseUint(digits, 10, 64)
 	if err != nil || n == 0 || n > maxToken || digits[0] == '0' {
@@ -62,4 +76,7 @@ func (g *Grant) UnmarshalText(text []byte) error {
 	return nil
 }
 
-var errMalformed = errors.New("fence: the text is no grant")
+var (
+	errMalformed = errors.New("fence: the text is no grant")
+	errTooLong   = errors.New("fence: the text, its name or its holder is too long for a grant")
+)

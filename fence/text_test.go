@@ -2,6 +2,7 @@ package fence_test
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -52,5 +53,22 @@ func TestUnreadableTextLeavesTheGrantAlone(t *testing.T) {
 		g := was
 		require.Error(t, g.UnmarshalText([]byte(text)), text)
 		assert.Equal(t, was, g)
+	}
+}
+
+func TestTheTextOfAGrantHasLimits(t *testing.T) {
+	longest := fence.Grant{Name: strings.Repeat("é", 256), Token: 1<<53 - 1, Owner: "~" + strings.Repeat("é", 127)}
+	text, err := longest.MarshalText()
+	require.NoError(t, err)
+	var got fence.Grant
+	require.NoError(t, got.UnmarshalText(text))
+	assert.Equal(t, longest, got)
+
+	for _, text := range []string{
+		`5; name=` + strings.Repeat("x", 513), `5; name=` + strings.Repeat("x", 1<<20),
+		`5; name=x; holder=` + strings.Repeat("x", 256), `5; name=x` + strings.Repeat(";a=1", 1024),
+	} {
+		require.ErrorContains(t, got.UnmarshalText([]byte(text)), "too long")
+		assert.Equal(t, longest, got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -135,4 +136,18 @@ func TestAClassALabelAndATraceOwnTheirBytes(t *testing.T) {
 	assert.Equal(t, "order", seen.last(t).Class)
 	assert.Equal(t, "user-7", holder.Holder)
 	assert.Equal(t, trace, holder.Trace)
+}
+
+// Escaping all of these parts took 772 MiB.
+func TestALongNameIsRefusedAtThePartThatExceedsTheLimit(t *testing.T) {
+	g := newGuard(t, memstore.New())
+	n := g.Name(slices.Repeat([]string{strings.Repeat("%", 100)}, 200_000)...)
+	err := guard.Do(t.Context(), n, nothing)
+	require.ErrorIs(t, err, guard.ErrInvalid)
+	require.ErrorContains(t, err, "601 bytes after escaping, up to part 2;")
+	assert.Empty(t, n.String())
+
+	longest := g.Name(strings.Repeat("%", 170), "a")
+	assert.Len(t, longest.String(), 512)
+	require.NoError(t, guard.Do(t.Context(), longest, nothing))
 }

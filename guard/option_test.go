@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -191,3 +192,28 @@ type counter struct{ n atomic.Int64 }
 func (c *counter) Begin(ctx context.Context, _ guard.Call) context.Context { return ctx }
 func (c *counter) Event(context.Context, guard.Event)                      { c.n.Add(1) }
 func (c *counter) End(context.Context, guard.Outcome)                      {}
+
+// The new label replaced the tenant's, so all tenants shared their locks and results.
+func TestAClassOfAnotherClassIsRefused(t *testing.T) {
+	store := newFaults()
+	tenant := newGuard(t, store).Class("acme")
+	for _, class := range []*guard.Guard{tenant.Class("report"), tenant.With(guard.NoWait()).Class("report"), tenant.Class("report").Class("report")} {
+		require.ErrorIs(t, class.Err(), guard.ErrInvalid)
+		require.ErrorContains(t, class.Err(), `Class("report") of the class "acme": classes do not nest; make a tenant a part of the name, or share options by With`)
+		require.ErrorIs(t, guard.Do(t.Context(), class.Name("2027-01"), nothing), guard.ErrInvalid)
+	}
+	assert.Zero(t, store.requests())
+
+	same := tenant.Class("acme", guard.NoWait())
+	require.NoError(t, same.Err())
+	assert.Equal(t, "acme/42", same.Name("42").String())
+	require.NoError(t, newGuard(t, store).With(guard.NoWait()).Class("report").Err())
+}
+
+func TestAnErrorQuotesOnlyTheStartOfALongLabel(t *testing.T) {
+	g, long := newGuard(t, memstore.New()), strings.Repeat("é", 1<<20)
+	for _, err := range []error{g.Class(long).Err(), g.With(guard.Label(long)).Err()} {
+		require.ErrorContains(t, err, `"`+long[:100]+`"…`)
+		assert.Less(t, len(err.Error()), 300)
+	}
+}

@@ -8,14 +8,19 @@ import (
 	"time"
 
 	"github.com/robfig/cron/v3"
+
+	"github.com/holdfast-go/holdfast/internal/advice"
 )
 
 const cronExample = `"30 2 * * mon-fri"`
 
+// maxCron is the length of the longest expression, in bytes. One that lists every value of every field has under 400.
+const maxCron = 1000
+
 // Cron parses the five fields of a crontab line, or a descriptor such as "@daily" or "@every 90s".
 // The dialect is that of Kubernetes, and 7 is Sunday too. If both the day of the month and the day
-// of the week are restricted, either one is enough. A bad expression, one that is never due and a
-// nil zone are a [guard.ErrInvalid].
+// of the week are restricted, either one is enough. A bad expression, one of over 1,000 bytes, one that
+// is never due and a nil zone are a [guard.ErrInvalid].
 //
 // A time of day is due when the clock of zone first reaches it. So 02:30 is due once on the night
 // that has it twice, and at 03:00 on the night that skips it. A schedule for every hour follows
@@ -34,17 +39,21 @@ func Cron(expr string, zone *time.Location) (Schedule, error) {
 }
 
 func parseCron(expr string, zone *time.Location) (Schedule, error) {
+	quoted := advice.Quote(expr)
+	if len(expr) > maxCron {
+		return nil, invalid("cron %s has %d bytes; want at most %d, with ranges and steps in place of long lists", quoted, len(expr), maxCron)
+	}
 	fields := strings.Fields(strings.ToLower(expr))
 	text := strings.Clone(strings.Join(fields, " ")) // Join does not copy a single field, such as @daily.
 	switch {
 	case zone == nil:
 		return nil, invalid(`the zone is nil; pass time.UTC or the result of time.LoadLocation("Europe/Berlin")`)
 	case strings.Contains(text, "tz="):
-		return nil, invalid("cron %q: give the zone separately, and an expression such as %s", expr, cronExample)
+		return nil, invalid("cron %s: give the zone separately, and an expression such as %s", quoted, cronExample)
 	case strings.HasPrefix(text, "@every"):
 		d, err := time.ParseDuration(strings.Join(fields[1:], " "))
 		if err != nil {
-			return nil, invalid(`cron %q: want an interval, as in "@every 1h30m"`, expr)
+			return nil, invalid(`cron %s: want an interval, as in "@every 1h30m"`, quoted)
 		}
 		if err := every(d).check(); err != nil {
 			return nil, err
@@ -52,16 +61,16 @@ func parseCron(expr string, zone *time.Location) (Schedule, error) {
 		return every(d), nil
 	case !strings.HasPrefix(text, "@"):
 		if err := normalize(fields); err != nil {
-			return nil, invalid("cron %q: %v, as in %s", expr, err, cronExample)
+			return nil, invalid("cron %s: %v, as in %s", quoted, err, cronExample)
 		}
 	}
 	parsed, err := cron.ParseStandard("TZ=UTC " + strings.Join(fields, " "))
 	spec, ok := parsed.(*cron.SpecSchedule)
 	if err != nil || !ok {
-		return nil, invalid("cron %q: want @hourly, @daily, @weekly, @monthly, @yearly or five fields, as in %s", expr, cronExample)
+		return nil, invalid("cron %s: want @hourly, @daily, @weekly, @monthly, @yearly or five fields, as in %s", quoted, cronExample)
 	}
 	if spec.Next(time.Unix(0, 0)).IsZero() {
-		return nil, invalid(`cron %q is never due: that month has no such day of month; want a real date, as in "0 0 28 2 *"`, expr)
+		return nil, invalid(`cron %s is never due: that month has no such day of month; want a real date, as in "0 0 28 2 *"`, quoted)
 	}
 	return crontab{spec, zone, text}, nil
 }
@@ -86,7 +95,7 @@ func normalize(fields []string) error {
 		alone := []string{"*", "*", "*", "*", "*"}
 		alone[i] = fields[i]
 		if _, err := cron.ParseStandard(strings.Join(alone, " ")); err != nil || ignored {
-			return fmt.Errorf("bad %s %q; want %s", names[i], typed, ranges[i])
+			return fmt.Errorf("bad %s %s; want %s", names[i], advice.Quote(typed), ranges[i])
 		}
 	}
 	return nil

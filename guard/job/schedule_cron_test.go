@@ -76,3 +76,25 @@ func TestACronScheduleOwnsItsText(t *testing.T) {
 	request.Reuse()
 	assert.Equal(t, "@daily (UTC)", fmt.Sprint(s))
 }
+
+func TestCronRefusesALongLineAndQuotesOnlyItsStart(t *testing.T) {
+	ofLength := func(n int, last string) string {
+		const rest = " * * * * "
+		return strings.Repeat("1,", (n-len(last)-len(rest))/2) + last + rest
+	}
+	longest := ofLength(1000, "1")
+	require.Len(t, longest, 1000)
+	_, err := job.Cron(longest, time.UTC)
+	require.NoError(t, err)
+
+	for line, reason := range map[string]string{
+		longest + " ":            "has 1001 bytes; want at most 1000",
+		ofLength(5_000_000, "1"): "has 5000000 bytes",
+		ofLength(1000, "x"):      "bad minute",
+	} {
+		_, err := job.Cron(line, time.UTC)
+		require.ErrorIs(t, err, guard.ErrInvalid)
+		require.Less(t, len(err.Error()), 400)
+		assert.ErrorContains(t, err, reason)
+	}
+}

@@ -74,12 +74,11 @@ func interruption(ctx context.Context, own error) error {
 // is the program's mistake. Slashes of a part are escaped, so that two in a row
 // have an empty part between them.
 func checkName(n guard.Name) error {
-	const longest = 512 // bytes, of guard
 	s := n.String()
 	switch {
 	case n == guard.Name{}:
 		return invalid("the zero Name")
-	case s == "" || len(s) > longest:
+	case s == "":
 		return lacks("the lock key is empty or too long")
 	case strings.HasPrefix(s, "/") || strings.HasSuffix(s, "/") || strings.Contains(s, "//"):
 		return lacks("a part of the lock key is empty")

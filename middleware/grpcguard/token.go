@@ -49,7 +49,7 @@ func Presented(ctx context.Context) (fence.Grant, error) {
 		return g, badKey.fail(lacks("the metadata key %q has %d values", tokenKey, len(values)), 0)
 	}
 	if err := g.UnmarshalText([]byte(values[0])); err != nil || g.Token == 0 {
-		return fence.Grant{}, badKey.fail(lacks("the metadata key %q is malformed", tokenKey), 0)
+		return fence.Grant{}, badKey.fail(lacks("the metadata key %q is malformed or too long", tokenKey), 0)
 	}
 	return g, nil
 }

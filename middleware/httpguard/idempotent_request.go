@@ -64,7 +64,8 @@ func parseKey(h http.Header) (string, error) {
 		return "", err
 	}
 	key := values[0]
-	quoted := quotedKey.MatchString(key)
+	const maxQuoted = len(`""`) + 2*maxKey // Each character may be escaped.
+	quoted := len(key) <= maxQuoted && quotedKey.MatchString(key)
 	if quoted {
 		key = unescape.Replace(key[1 : len(key)-1])
 	}

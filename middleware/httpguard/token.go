@@ -41,7 +41,7 @@ func Presented(h http.Header) (fence.Grant, error) {
 	case 1:
 		var g fence.Grant
 		if err := g.UnmarshalText([]byte(values[0])); err != nil || g.Token == 0 {
-			return fence.Grant{}, lacks("the header %q is malformed", tokenHeader)
+			return fence.Grant{}, lacks("the header %q is malformed or too long", tokenHeader)
 		}
 		return g, nil
 	default:

@@ -76,7 +76,7 @@ func TestUnreadableTokensAreRefused(t *testing.T) {
 	for _, v := range []string{
 		``, `5`, `5; name=""`, `5; name`, `0; name="x"`, `-5; name="x"`, `+5; name="x"`, `05; name="x"`, `"5"; name="x"`, `x; name="x"`,
 		`9007199254740992; name="x"`, `99999999999999999999; name="x"`, `5; name="x`, `5; name="x"y`, `5; name="x"; name="y"`,
-		"5; name=\"\x01\xff\"", `5; name="x", 6; name="x"`,
+		"5; name=\"\x01\xff\"", `5; name="x", 6; name="x"`, `5; name=` + strings.Repeat("x", 513),
 	} {
 		_, err := httpguard.Presented(http.Header{"Fencing-Token": {v}})
 		assert.ErrorIs(t, err, httpguard.ErrBadRequest, v)
