@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard/internal/health"
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // The engine is the files engine*.go. It exports nothing, and it alone takes Guard.mu. Each of its four main types
@@ -104,10 +105,8 @@ func callSafely(what string, f func()) {
 
 // pause sleeps for d, or until ctx ends.
 func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-timers.After(d):
 	case <-ctx.Done():
 	}
 }

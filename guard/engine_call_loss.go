@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 	"github.com/holdfast-go/holdfast/internal/optional"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // This file handles a lost lease. During the work, the renewer or MaxHold ends the lease, and the work is cancelled.
@@ -35,7 +36,7 @@ func (c *call) limitHold() {
 	if d <= 0 {
 		return
 	}
-	c.limit = time.AfterFunc(d, func() {
+	c.limit = timers.AfterFunc(d, func() {
 		c.lose(c.term, LostMaxHold, nil)
 		c.term.Drop()
 	})

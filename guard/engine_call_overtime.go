@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/scope"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // This file implements [RunToCompletion], and its default for handlers. The time for which work goes on after its
@@ -135,7 +136,7 @@ func (o *overtime) postponeCancellation() {
 		left = min(left, time.Until(deadline))
 	}
 	select {
-	case <-time.After(left):
+	case <-timers.After(left):
 	case <-o.withdrawn:
 	case <-o.ctx.Done():
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // This file is the life of a call that has to wait, from top to bottom: it settles a first request that did not simply
@@ -146,11 +148,7 @@ func (a *alarm) sleep(ctx context.Context, notified <-chan struct{}, until time.
 	}
 	var rings <-chan time.Time
 	if !until.IsZero() {
-		if a.timer == nil {
-			a.timer = time.NewTimer(time.Until(until))
-		} else {
-			a.timer.Reset(time.Until(until))
-		}
+		a.timer = timers.Restart(a.timer, time.Until(until))
 		defer a.timer.Stop()
 		rings = a.timer.C
 	}

@@ -4,6 +4,8 @@ import (
 	"container/heap"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // sweep ends requests at their deadlines, with one timer for all of them. Starting a timer often wakes
@@ -52,22 +54,21 @@ func (g *core) unwatch(c *call) bool {
 // sweepAt sets the timer, which ends all requests that are late by then.
 func (g *core) sweepAt(next time.Time) {
 	g.next = next
-	if g.timer != nil {
-		g.timer.Reset(time.Until(next))
-		return
+	g.timer = timers.Rearm(g.timer, time.Until(next), g.endLateRequests)
+}
+
+// endLateRequests is the function of the timer. It takes Guard.mu itself.
+func (g *core) endLateRequests() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for now := time.Now(); len(g.flights) > 0 && !now.Before(g.flights[0].flight.deadline); {
+		g.flights[0].flight.late = true
+		g.unwatch(g.flights[0])
 	}
-	g.timer = time.AfterFunc(time.Until(next), func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		for now := time.Now(); len(g.flights) > 0 && !now.Before(g.flights[0].flight.deadline); {
-			g.flights[0].flight.late = true
-			g.unwatch(g.flights[0])
-		}
-		g.next = time.Time{}
-		if len(g.flights) > 0 {
-			g.sweepAt(g.flights[0].flight.deadline)
-		}
-	})
+	g.next = time.Time{}
+	if len(g.flights) > 0 {
+		g.sweepAt(g.flights[0].flight.deadline)
+	}
 }
 
 // flights is a heap of the watched calls, ordered by deadline.

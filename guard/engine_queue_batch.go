@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // This file asks for the permits of many waiting calls at once, while the store keeps granting them. Otherwise each
@@ -61,7 +62,7 @@ func (q *queue) sendBatch(ctx context.Context, requests []Request) {
 			lease, err := q.core.admit(ctx, &r, asked.Time)
 			q.core.mu.Lock()
 			defer q.core.mu.Unlock()
-			silence.Reset(min(tryLimit/2+4*time.Since(sent), requestTimeout))
+			timers.Rearm(silence, min(tryLimit/2+4*time.Since(sent), requestTimeout), cancel)
 			if err == nil || errors.Is(err, ErrHeld) {
 				q.acquisition.silent = time.Now() // The store has answered, and owes only the rest.
 			}

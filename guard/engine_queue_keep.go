@@ -5,6 +5,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // This file is the life of a lease that outlasts its work, see [Keep]. The queue finds that a name is worth keeping,
@@ -88,21 +89,20 @@ func (q *queue) takeKept(c *call) bool {
 // watchKept releases a kept lease when another process wants the name, when no call has used it in time, or when the
 // Guard closes. It runs on a goroutine of its own, without Guard.mu.
 func (q *queue) watchKept(k *keptLease, wanted <-chan struct{}) {
-	t := time.NewTimer(0)
-	defer t.Stop()
+	due := timers.After(0)
 	for asked := false; !asked; {
 		select {
 		case <-wanted:
 			asked = true
 		case <-q.core.closed:
 			asked = true
-		case <-t.C:
+		case <-due:
 		case <-k.freed:
 		case <-k.over:
 			return
 		}
 		if next := q.checkKept(k, asked); next > 0 {
-			t.Reset(next)
+			due = timers.After(next)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 	"github.com/holdfast-go/holdfast/guard/internal/ticket"
+	"github.com/holdfast-go/holdfast/internal/timers"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 	"github.com/holdfast-go/holdfast/retry"
 )
@@ -114,7 +115,7 @@ func (q *queue) pause() {
 		if acq.due.IsZero() {
 			alarm.Stop()
 		} else {
-			alarm.Reset(time.Until(acq.due))
+			timers.Restart(alarm, time.Until(acq.due))
 		}
 		var holder State
 		changed := false

@@ -11,6 +11,7 @@ import (
 	"github.com/cenkalti/backoff/v4"
 
 	"github.com/holdfast-go/holdfast/internal/backoffmark"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // Permanent wraps err so that [Do] and [Value] return it at once, without another attempt. It returns nil for nil.
@@ -120,10 +121,8 @@ func asked(err error) time.Duration {
 
 // sleep returns once both durations have passed, or ctx has ended.
 func sleep(ctx context.Context, after, pause time.Duration) {
-	t := time.NewTimer(after + min(pause, math.MaxInt64-after))
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-timers.After(after + min(pause, math.MaxInt64-after)):
 	case <-ctx.Done():
 	}
 }

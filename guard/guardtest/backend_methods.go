@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard/casstore"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // trial is one test of a backend's methods. It has a key that is absent, and three clients.
@@ -309,7 +310,7 @@ func (s trial) watches() {
 			}
 		case err := <-ended:
 			require.Fail(s, "Watch must go on until its context ends", "it returned %v", err)
-		case <-time.After(5*time.Second + s.config.Late):
+		case <-timers.After(5*time.Second + s.config.Late):
 			require.Fail(s, "Watch must report the present item and each change", "report %d did not come", step+1)
 		}
 	}
@@ -317,7 +318,7 @@ func (s trial) watches() {
 	select {
 	case err := <-ended:
 		assert.False(s, storekit.IsPanic(err), "%v", err)
-	case <-time.After(5*time.Second + s.config.Late):
+	case <-timers.After(5*time.Second + s.config.Late):
 		assert.Fail(s, "Watch must return when its context ends")
 	}
 }

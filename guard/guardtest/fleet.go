@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // Fleet tests a store as many processes use it at once, for some seconds of real time: that two
@@ -111,7 +112,7 @@ func patiently(ctx context.Context, s guard.Store, r guard.Request) (l guard.Lea
 		select {
 		case <-held.Wake:
 			woken = true
-		case <-time.After(min(held.RetryIn, 50*time.Millisecond)):
+		case <-timers.After(min(held.RetryIn, 50*time.Millisecond)):
 			woken = false
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // keeps acquires a lease that may outlast its work, and skips the test if the store cannot tell
@@ -33,7 +34,7 @@ func (s *suite) keeps() guard.Lease {
 func (s *suite) quiet(l guard.Lease) {
 	select {
 	case <-l.Wanted:
-	case <-time.After(s.lasting(50*time.Millisecond) + s.late):
+	case <-timers.After(s.lasting(50*time.Millisecond) + s.late):
 	}
 	assert.Empty(s, l.Wanted)
 }
@@ -42,7 +43,7 @@ func (s *suite) wanted(l guard.Lease) {
 	s.Helper()
 	select {
 	case <-l.Wanted:
-	case <-time.After(s.lasting(time.Second) + s.late):
+	case <-timers.After(s.lasting(time.Second) + s.late):
 		s.Fatal("the holder was not told that another wants the name")
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/advice"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // Run and RunDue are loops around a check, which reads the record and does what is due.
@@ -111,10 +112,8 @@ func sleep(ctx context.Context, d time.Duration, closed <-chan struct{}) error {
 	if d <= 0 {
 		return nil
 	}
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-timers.After(d):
 	case <-ctx.Done():
 	case <-closed:
 		return guard.ErrClosed

@@ -12,15 +12,15 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/runs"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // hold is everything that happens under the lock. work is the context that the lock has provided.
 func (r *replica) hold(work context.Context, decide func(record, time.Time) (decision, error)) result {
 	ctx := runs.WithoutOvertime(work)
-	overrun := time.NewTimer(r.about.MaxHold - min(r.about.MaxHold/4, 2*time.Second))
-	defer overrun.Stop()
-	if r.about.MaxHold == 0 {
-		overrun.Stop()
+	var overrun <-chan time.Time
+	if limit := r.about.MaxHold; limit > 0 {
+		overrun = timers.After(limit - min(limit/4, 2*time.Second))
 	}
 	rec, _, err := r.loadCompleted(ctx)
 	if err != nil {
@@ -34,7 +34,7 @@ func (r *replica) hold(work context.Context, decide func(record, time.Time) (dec
 	d.alerts = append(d.alerts, writtenBack(unstored, rec, d)...)
 	d.alerts = withGivenUp(d.alerts, d.wasOpen, d.record)
 	if d.begins() {
-		return r.attempt(work, d, overrun.C)
+		return r.attempt(work, d, overrun)
 	}
 	if d.changed {
 		err = r.commit(ctx, d.record, d.alerts)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/runs"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // If thousands of jobs are checked at once, their requests time out in the queues of the process or the store, and are
@@ -44,7 +45,7 @@ func (r *replica) admit(ctx context.Context) (release func()) {
 		checking.Add(-1)
 		// All waiters together poll about 40,000 times a second, however many they are.
 		select {
-		case <-time.After(time.Millisecond + rand.N(time.Duration(polling.Add(1))*50*time.Microsecond)):
+		case <-timers.After(time.Millisecond + rand.N(time.Duration(polling.Add(1))*50*time.Microsecond)):
 		case <-ctx.Done():
 		}
 		polling.Add(-1)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 const (
@@ -163,7 +164,7 @@ func (k *kind) awaitTurn(ctx context.Context) error {
 		return &statusError{code: http.StatusTooManyRequests}
 	}
 	select {
-	case <-time.After(time.Until(*at)):
+	case <-timers.After(time.Until(*at)):
 		return nil
 	case <-ctx.Done():
 		return &statusError{code: http.StatusTooManyRequests}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/timers"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
@@ -142,7 +143,7 @@ func (c *connections) check(patience time.Duration) (trip time.Duration, answere
 		return trip, true
 	case <-ctx.Done():
 		return 0, false
-	case <-time.After(patience):
+	case <-timers.After(patience):
 	}
 	retiredAt, retired := time.Now(), 0
 	for ; retired < maxRetired && len(first)+len(later) == 0 && c.retire(ctx, later); retired++ {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard/casstore"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 const (
@@ -218,7 +219,7 @@ func (k *leases) Watch(ctx context.Context, key string, each func(casstore.Item)
 		now := time.Now() // Waiters use only durations, so any clock will do.
 		item, record := e.Object.decode(now)
 		age := now.Sub(k.seen.note(&e.Object, now, e.Type == "MODIFIED").before)
-		silence.Reset(maxSilence(record, age))
+		timers.Rearm(silence, maxSilence(record, age), cancel)
 		each(dated(item, record, age))
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // redialAfter is the time between the attempts to connect while they fail.
@@ -40,7 +42,7 @@ func (r *redial) await(ctx context.Context, hasIdle func() bool) error {
 		}
 		select {
 		case <-failed.outdated:
-		case <-time.After(pause):
+		case <-timers.After(pause):
 		case <-ctx.Done():
 			return ctx.Err()
 		}

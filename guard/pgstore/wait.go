@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/timers"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
@@ -87,7 +88,7 @@ func (s *Store) watch(came <-chan struct{}) {
 		select {
 		case <-came: // its holder may leave soon, or have left while we were told to wait
 			time.Sleep(firstLook)
-		case <-time.After(pause):
+		case <-timers.After(pause):
 		}
 		names, owners := s.waiters.list()
 		if len(names) == 0 {

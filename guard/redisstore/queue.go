@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // wakes knows the owners of this process that stand in a line at the server. A
@@ -77,11 +79,7 @@ func (ws *wakes) queued(w *waiter, a answer) <-chan struct{} {
 		every = headEvery
 	}
 	every = every*9/10 + rand.N(every/5)
-	if w.timer == nil {
-		w.timer = time.AfterFunc(every, w.fire)
-	} else {
-		w.timer.Reset(every)
-	}
+	w.timer = timers.Rearm(w.timer, every, w.fire)
 	return w.wake
 }
 
@@ -152,12 +150,8 @@ func (ws *wakes) hears(s *subscription) bool {
 func (ws *wakes) forgetAfter(owner string, d time.Duration) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	switch w := ws.waiters[ring+owner]; {
-	case w == nil:
-	case w.timer == nil:
-		w.timer = time.AfterFunc(d, func() { ws.drop(ring + owner) })
-	default:
-		w.timer.Reset(d)
+	if w := ws.waiters[ring+owner]; w != nil {
+		w.timer = timers.Rearm(w.timer, d, func() { ws.drop(ring + owner) })
 	}
 }
 

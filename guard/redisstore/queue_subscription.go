@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/guard/redisstore/internal/lane"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 var (
@@ -53,7 +54,7 @@ func (ws *wakes) subscribe(name string) *subscription {
 	channel := ws.channel(ws.engine.lanes.Tag(node))
 	defer storekit.Recover(lane.Panicked, new(error)) // The result is nil then, and the waiter polls.
 	s = &subscription{wakes: ws, node: node, name: channel, ps: ws.engine.lanes.Subscription(channel), idle: time.Now()}
-	s.timer = time.AfterFunc(idleCheck, s.closeIdle)
+	s.timer = timers.AfterFunc(idleCheck, s.closeIdle)
 	ws.subs[node] = s
 	go func() {
 		if storekit.Call(lane.Panicked, func() error { s.run(); return nil }) != nil { // The waiters poll for a while.
@@ -75,7 +76,7 @@ func (s *subscription) closeIdle() {
 	if idle {
 		s.closeLocked()
 	} else if !s.closed {
-		s.timer.Reset(idleCheck)
+		timers.Rearm(s.timer, idleCheck, s.closeIdle)
 	}
 }
 

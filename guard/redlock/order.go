@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // This file keeps the order of one name's requests on each node. A call returns when a majority has answered, so
@@ -89,13 +90,12 @@ func (s *slot) awaitTurn(ctx context.Context) bool {
 	if patience <= 0 {
 		return false
 	}
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
+	late := timers.After(patience)
 	for ; earlier != nil; earlier, own = s.obstacle() {
 		select {
 		case <-earlier:
 		case <-own:
-		case <-timer.C:
+		case <-late:
 			return false
 		case <-ctx.Done():
 			return false

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // A seal is a value that is written back with a version above those of all earlier holders and below
@@ -58,7 +59,7 @@ func (q *quorum) settle(ctx context.Context, name string, voters []*node, floor 
 		}
 		// The pause grows with the time spent, so that one of several sealers finishes on any network.
 		select {
-		case <-time.After(rand.N(time.Millisecond + min(2*time.Since(began), time.Second))):
+		case <-timers.After(rand.N(time.Millisecond + min(2*time.Since(began), time.Second))):
 		case <-ctx.Done():
 			return guard.Saved{}, context.Cause(ctx)
 		}

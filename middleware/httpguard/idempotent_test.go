@@ -88,10 +88,10 @@ func TestIdempotentComparesAFormThatWasAlreadyParsed(t *testing.T) {
 }
 
 func TestIdempotentKeys(t *testing.T) {
-	withService(t, 3, func(t *testing.T, s *service) {
+	withService(t, 4, func(t *testing.T, s *service) {
 		h, _ := s.replica(ok)
 		longest := strings.Repeat("/", 255)
-		for _, key := range []string{"k", `"k"`, `a\b`, `"a\\b"`, longest, `"` + longest + `"`} {
+		for _, key := range []string{"k", `"k"`, `a\b`, `"a\\b"`, longest, `"` + longest + `"`, `"` + strings.Repeat(`\"`, 255) + `"`} {
 			answers(t, h, paymentWith("Idempotency-Key", key), 200)
 		}
 		for _, bad := range [][]string{nil, {""}, {`""`}, {`"k`}, {`"k\"`}, {`"\n"`}, {"a", "b"}, {"a, b"}, {`"a", "b"`}, {"\xff"}, {`"é"`}, {"a\tb"}, {longest + "x"}} {

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // overtakeAfter is the least time that a request waits for an earlier one, whose answer may be lost.
@@ -111,7 +112,7 @@ func (s *Store) do(ctx context.Context, name string, op *operation) result {
 	var refusals <-chan result // It is nil until op is overdue.
 	asked := op.call           // The worker changes the original.
 	if op.isAcquisition() && s.poster != nil {
-		op.refusals, overdue = make(chan result, 1), time.After(s.patience(ctx))
+		op.refusals, overdue = make(chan result, 1), timers.After(s.patience(ctx))
 	}
 	s.mu.Lock()
 	b := s.batches[name]
@@ -132,7 +133,7 @@ func (s *Store) do(ctx context.Context, name string, op *operation) result {
 			op.withdrawn.Store(true)
 			res.mayBeGranted = op.read.Load()
 			return res
-		case <-time.After(min(s.startWorker(name, b, op.until), time.Until(end))):
+		case <-timers.After(min(s.startWorker(name, b, op.until), time.Until(end))):
 		case <-s.life.Done():
 			return result{err: storekit.Unavailable(context.Cause(s.life))}
 		case <-ctx.Done():

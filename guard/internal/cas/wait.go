@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 const (
@@ -76,7 +77,7 @@ func (s *Store) follow(q guard.Request, op *operation, res result, reports int64
 	one := &waiter{make(chan struct{}, 1), storekit.NewHolders(), now, now.Add(res.held.RetryIn), res.held.Rests, op, q.Places}
 	w.owners[q.Owner] = one
 	if left := res.held.RetryIn; left > 0 && left <= s.margin { // The waiter will not see this time; see hideMargin.
-		time.AfterFunc(left, one.notify)
+		timers.AfterFunc(left, one.notify)
 	}
 	if s.poster == nil && w.report > reports && w.concerns(one) { // An event may have overtaken the refusal.
 		one.notify()
@@ -114,7 +115,7 @@ func (s *Store) observe(ctx context.Context, name string, w *watch) {
 			pause = rewatchPause + rand.N(rewatchPause) - time.Since(began)
 		}
 		select {
-		case <-time.After(max(pause, s.waiters.minPause())):
+		case <-timers.After(max(pause, s.waiters.minPause())):
 		case <-w.resumed:
 		case <-ctx.Done():
 			return

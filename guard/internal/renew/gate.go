@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // Gate paces a burst of acquisitions or releases, so that renewals are not queued behind it at the
@@ -30,7 +32,7 @@ func (g *Gate) Enter() bool { return g.present.Add(1) <= firstWindow }
 func (g *Gate) Await(ctx context.Context, deadline time.Time) bool {
 	var late <-chan time.Time
 	if !deadline.IsZero() {
-		late = time.After(time.Until(deadline))
+		late = timers.After(time.Until(deadline))
 	}
 	turn := make(chan struct{})
 	g.mu.Lock()

@@ -3,6 +3,8 @@ package renew
 import (
 	"container/heap"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // The methods of this file are called with r.mu held.
@@ -49,11 +51,7 @@ func (r *Renewer) arm(now Moment) {
 		next = check
 	}
 	r.rings = next
-	if r.timer == nil {
-		r.timer = time.AfterFunc(next.Sub(now.Time), r.tick)
-	} else {
-		r.timer.Reset(next.Sub(now.Time))
-	}
+	r.timer = timers.Rearm(r.timer, next.Sub(now.Time), r.tick)
 }
 
 // tick does what is due. Renewals go out a little early together with others.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/timers"
 	"github.com/holdfast-go/holdfast/middleware/lockpage"
 )
 
@@ -57,7 +58,7 @@ func show(ctx context.Context, in input, addr string, out io.Writer) error {
 			}
 			select {
 			case <-ctx.Done():
-			case <-time.After(pause):
+			case <-timers.After(pause):
 			}
 		}
 		all.Go(func() { r.open(ctx, in.share(i, replicas)) })

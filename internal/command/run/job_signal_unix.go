@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/command/cli"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // signalRouter gives signals to the command during a run, and lets them stop the job between runs.
@@ -67,7 +68,7 @@ func (r *signalRouter) endRun(code int) (stopped bool) {
 		}
 		select {
 		case <-r.heard:
-		case <-time.After(wait):
+		case <-timers.After(wait):
 		}
 	}
 	r.mu.Lock()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 const (
@@ -47,12 +48,10 @@ func (s *supervisor) run() {
 	lost, ended := s.lost, s.cmd.ended
 	var left, limit <-chan time.Time
 	if s.limit > 0 {
-		limit = time.After(s.limit)
+		limit = timers.After(s.limit)
 	}
-	timer := time.NewTimer(0)
-	defer timer.Stop()
 	for {
-		timer.Reset(s.enforce())
+		next := timers.After(s.enforce())
 		select {
 		case <-s.cmd.gone:
 			return
@@ -64,10 +63,10 @@ func (s *supervisor) run() {
 				s.leftover(living)
 			}
 		case <-limit:
-			limit = time.After(s.timeOut(ended == nil))
+			limit = timers.After(s.timeOut(ended == nil))
 		case <-lost:
 			lost, s.lostAt = nil, time.Now()
-		case <-timer.C:
+		case <-next:
 		}
 	}
 }

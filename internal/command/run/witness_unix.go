@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/command/cli"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // witnesses show who else has received a signal that came to holdfast. Keys and shells send one to
@@ -76,7 +77,7 @@ func (w *witness) endsWithin(d time.Duration) bool {
 	select {
 	case <-w.end():
 		return true
-	case <-time.After(d):
+	case <-timers.After(d):
 		return false
 	}
 }

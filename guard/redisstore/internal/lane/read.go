@@ -9,6 +9,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 var errOvertaken = errors.New("redisstore: a later request was answered first")
@@ -39,7 +40,7 @@ func readUntilOvertaken[T any](ctx context.Context, l *lane, server redis.Univer
 	l.mu.Lock()
 	sent, trip := time.Now(), l.link.shortest
 	l.mu.Unlock()
-	watch := time.AfterFunc(l.silence(trip), func() {
+	watch := timers.AfterFunc(l.silence(trip), func() {
 		if l.overtake(ctx, server, sent) {
 			giveUp(errOvertaken)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/holdfast-go/holdfast/internal/timers"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
@@ -27,7 +28,7 @@ func newDialContext(o *redis.Options, onStart func(end context.CancelCauseFunc))
 	ctx, end := context.WithCancelCause(untraced.Background)
 	limit := max(o.DialTimeout, 2*minLookup)
 	start := sync.OnceValue(func() time.Time {
-		time.AfterFunc(limit, func() { end(context.DeadlineExceeded) })
+		timers.AfterFunc(limit, func() { end(context.DeadlineExceeded) })
 		onStart(end)
 		return time.Now().Add(limit)
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
+	"github.com/holdfast-go/holdfast/internal/timers"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
@@ -128,7 +129,7 @@ func (c patientContext) Err() error {
 func dialUntil(ctx context.Context, overrun time.Duration, dial func() (net.Conn, error)) (net.Conn, error) {
 	waiting, abandon := context.WithCancel(untraced.Background)
 	defer abandon()
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(overrun, abandon) })
+	stop := context.AfterFunc(ctx, func() { timers.AfterFunc(overrun, abandon) })
 	defer stop()
 
 	type result struct {

@@ -3,6 +3,7 @@ package lane
 import (
 	"time"
 
+	"github.com/holdfast-go/holdfast/internal/timers"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
@@ -55,7 +56,7 @@ func (l *lane) watchDeadline(d deadline) (stop func()) {
 	defer l.mu.Unlock()
 	counted, stopped := false, false // The lane's mutex protects these.
 	from := d.at.Add(-d.reserve - recoveryTrips*l.link.shortest)
-	timer := time.AfterFunc(time.Until(from), func() {
+	timer := timers.AfterFunc(time.Until(from), func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if stopped {
