@@ -66,10 +66,11 @@ func Require(ctx context.Context) (Grant, error) {
 // all exclusive locks that ctx is under, the outermost first. The error is that of [Require].
 // [Gate], sqlfence and redisfence do this by themselves. These outer locks are left out:
 //
-//   - The lock of a leader, a job or guard.OncePer, if there is another inside it. It says who runs, and
-//     all transactions of that work would take turns on its mark.
+//   - The lock of a leader, a job, guard.OncePer or guard.Remember, if there is another inside it. It says who
+//     runs, and all transactions of that work would take turns on its mark.
 //   - The locks around httpguard.Idempotent, if there is another inside the handler. They may have a new name for each request.
-//   - A lock whose work has returned without losing it, while the work under the innermost lock goes on.
+//   - A lock whose work has returned without losing it, while the work under the innermost lock goes on. That is
+//     never known of a grant from [NewContext].
 //   - A lock that [By] has not selected, or that has the same name as one inside it.
 func Grants(ctx context.Context) ([]Grant, error) {
 	counting := grants.Counting(ctx)

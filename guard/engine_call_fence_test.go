@@ -48,6 +48,10 @@ var electing = map[string]nesting{
 		_, err := guard.OncePer(ctx, g.Name("role"), time.Hour, work)
 		return err
 	},
+	"Remember": func(ctx context.Context, g *guard.Guard, work fencedWork) error {
+		_, err := guard.Remember(ctx, g.Name("role"), time.Hour, func(ctx context.Context) (int, error) { return 1, work(ctx) })
+		return err
+	},
 	"job": func(ctx context.Context, g *guard.Guard, work fencedWork) error {
 		return job.RunNow(ctx, g.Name("role"), func(ctx context.Context, _ time.Time) error { return work(ctx) })
 	},

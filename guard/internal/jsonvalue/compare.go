@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	errChanged = errors.New("JSON would lose or change it; check the tags, the embedded structs and the MarshalJSON methods")
+	errChanged = errors.New("JSON would lose or change it; check the tags, the embedded structs, MarshalJSON and UnmarshalJSON")
 	errPrivate = errors.New(`JSON would lose an unexported field; export it, tag it json:"-", or use another type`)
 	errMessage = errors.New("JSON would lose an unexported field of a protobuf message; store the bytes of proto.Marshal")
 	errNotUTF8 = errors.New("a string is not valid UTF-8; use []byte")
@@ -22,9 +22,10 @@ const maxDepth = 30_000
 
 // walk is a position in a value.
 type walk struct {
-	untyped bool // It lies in an interface, so a reader gets maps, slices and float64s in its place.
-	byValue bool // It has no address, as in a map, so encoding/json does not use the methods of its pointer.
-	depth   int
+	untyped   bool // It lies in an interface, so a reader gets maps, slices and float64s in its place.
+	byValue   bool // It has no address, as in a map, so encoding/json does not use the methods of its pointer.
+	rewritten bool // A type around it has a method only to write or only to read, which may treat it in any way.
+	depth     int
 }
 
 // unknown takes the place of a part of the decoded value that has another type than the original, or cannot be found.
@@ -53,14 +54,15 @@ func (w walk) compare(v, kept reflect.Value) error {
 	case v.Kind() == reflect.Struct && !kept.IsValid(): // Only a copy shows which fields JSON leaves out.
 		kept = w.readBack(v)
 	}
-	return w.compareContent(v, kept, s)
+	w.rewritten = w.rewritten || s.reads
+	return w.compareContent(v, kept)
 }
 
 // compareContent compares v and kept by their kind, whatever methods they have.
-func (w walk) compareContent(v, kept reflect.Value, s *shape) error {
+func (w walk) compareContent(v, kept reflect.Value) error {
 	switch v.Kind() {
 	case reflect.Struct:
-		return w.compareFields(v, kept, s)
+		return w.compareFields(v, kept, shapeOf(v.Type()).fields)
 	case reflect.Slice, reflect.Array:
 		return w.compareElements(v, kept)
 	case reflect.Map:
@@ -110,8 +112,8 @@ func requireNil(kept reflect.Value) error {
 	return nil
 }
 
-func (w walk) compareFields(v, kept reflect.Value, s *shape) error {
-	for _, f := range s.fields {
+func (w walk) compareFields(v, kept reflect.Value, fields []field) error {
+	for _, f := range fields {
 		original, other := f.of(v), unknown
 		if kept.IsValid() {
 			other = f.of(kept)
@@ -119,7 +121,8 @@ func (w walk) compareFields(v, kept reflect.Value, s *shape) error {
 		var err error
 		switch {
 		case f.isPrivate:
-			err = comparePrivate(original, other, s)
+			err = comparePrivate(original, other, v.Type())
+		case w.rewritten && mayGetDefault(f, original):
 		case f.isEmbedded && isNilPointer(other) && !original.IsNil(): // A reader leaves it nil if its fields are omitted.
 			err = w.compare(original, reflect.New(other.Type().Elem()))
 		default:
@@ -132,12 +135,19 @@ func (w walk) compareFields(v, kept reflect.Value, s *shape) error {
 	return nil
 }
 
+// mayGetDefault reports whether a method may fill the field f, whose value is v. If JSON shows it that the field is empty,
+// the type takes empty for its default. If JSON omits the field, a reader cannot tell a false or 0 from no value.
+func mayGetDefault(f field, v reflect.Value) bool {
+	hasParts := v.Kind() == reflect.Struct || v.Kind() == reflect.Array
+	return !f.mayOmit && !hasParts && isEmpty(v)
+}
+
 // comparePrivate accepts an unexported field of a struct that is empty, or that a method has restored.
-func comparePrivate(v, kept reflect.Value, of *shape) error {
+func comparePrivate(v, kept reflect.Value, of reflect.Type) error {
 	switch {
 	case isEmpty(v), kept.IsValid() && reflect.DeepEqual(v.Interface(), kept.Interface()):
 		return nil
-	case of.isMessage:
+	case isMessage(of):
 		return errMessage
 	}
 	return errPrivate

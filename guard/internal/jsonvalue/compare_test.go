@@ -2,6 +2,7 @@ package jsonvalue_test
 
 import (
 	"bytes"
+	"cmp"
 	"database/sql"
 	"encoding/json"
 	"encoding/json/jsontext"
@@ -18,7 +19,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -81,6 +81,54 @@ func (d day) MarshalJSON() ([]byte, error) { return json.Marshal(d.Format(time.D
 
 func (d *day) UnmarshalJSON(text []byte) (err error) {
 	d.Time, err = time.Parse(`"`+time.DateOnly+`"`, string(text))
+	return err
+}
+
+// nullable is written as null unless it is valid.
+type nullable struct {
+	Text  string
+	Valid bool
+}
+
+func (n nullable) MarshalJSON() ([]byte, error) {
+	if !n.Valid {
+		return []byte("null"), nil
+	}
+	return json.Marshal(n.Text)
+}
+
+func (n *nullable) UnmarshalJSON(text []byte) error {
+	n.Valid = string(text) != "null"
+	return json.Unmarshal(text, &n.Text)
+}
+
+// event writes its time in UTC and whole seconds, and fills in its kind.
+type event struct {
+	Kind string
+	At   time.Time
+}
+
+func (e event) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]string{"Kind": "event", "At": e.At.UTC().Format(time.RFC3339)})
+}
+
+// order writes all its fields, but inherits a reader that knows only the embedded ones.
+type order struct {
+	parsed
+	Total int
+}
+
+func (o order) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]any{"Text": o.Text, "Total": o.Total})
+}
+
+// server takes the port 0 for its default.
+type server struct{ Port int }
+
+func (s *server) UnmarshalJSON(text []byte) error {
+	var fields struct{ Port int }
+	err := json.Unmarshal(text, &fields)
+	s.Port = cmp.Or(fields.Port, 80)
 	return err
 }
 
@@ -177,6 +225,8 @@ func TestAValueThatWouldNotComeBackWholeIsRefusedWithItsField(t *testing.T) {
 		{"Token", changed, encode(struct{ Token masked }{"abc"})},
 		{"[0]", changed, encode([]any{masked("abc")})},
 		{"Enabled", changed, encode(settings{Enabled: false})},
+		{"At", changed, encode(event{"event", time.Unix(1, 500)})},
+		{"Total", changed, encode(order{Total: 42})},
 		{"Offset", changed, encode(stamped{now, 1})},
 		{"[0].Offset", changed, encode([]any{stamped{now, 1}})},
 		{"Note", changed, encode(struct {
@@ -251,6 +301,7 @@ func TestOrdinaryValuesAreEncoded(t *testing.T) {
 		"own formats": errors.Join(encode(big.NewInt(large)), encode(money{4200}), encode(struct{ money }{money{4200}}), encode(streamed{7}),
 			encode(net.IP{10, 0, 0, 1}), encode(netip.MustParseAddr("::1")), encode(json.RawMessage(`{ "a": 1 }`))),
 		"restored by its reader": errors.Join(encode(parsed{"a b", []string{"a", "b"}}), encode(parsed{Text: "a b"}), encode(settings{true})),
+		"given a default":        errors.Join(encode(server{}), encode(event{At: time.Unix(1, 0).In(time.FixedZone("", 3600))})),
 		"protobuf":               errors.Join(encode(empty), encode(newer), encode(object), encode(structpb.NewNullValue())),
 		"held locks":             encode(locked),
 		"opted out": encode(struct {
@@ -275,9 +326,9 @@ func TestOrdinaryValuesAreEncoded(t *testing.T) {
 			At       *time.Time     `json:",omitzero"`
 			Negative float64        `json:",omitempty"`
 			ToNil    *[]int
-			Text     *pgtype.Text
-			Invalid  pgtype.Text
-		}{[]int{}, map[string]int{}, new(time.Time), math.Copysign(0, -1), new([]int), &pgtype.Text{}, pgtype.Text{String: "a"}}),
+			Text     *nullable
+			Invalid  nullable
+		}{[]int{}, map[string]int{}, new(time.Time), math.Copysign(0, -1), new([]int), &nullable{}, nullable{Text: "a"}}),
 		"embedded and empty": encode(struct{ *named }{&named{}}),
 		"untyped": encode(map[string]any{
 			"n": 1 << 30, "exact": int64(1) << 60, "f": 1e20, "none": nil, "nil": (*body)(nil), "time": now, "color": color(1),

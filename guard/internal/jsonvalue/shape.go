@@ -14,10 +14,9 @@ type shape struct {
 	writes        bool // The type or its pointer has a method that writes it.
 	writesByValue bool // The type itself has one, so it is also used in a map or an interface.
 	reads         bool // Its pointer has a method that reads it.
-	isMessage     bool // It is a generated protobuf message.
 
-	fields  []field // These count as data.
-	writers []field // These are embedded and write themselves, so the struct may have inherited their method.
+	fields []field // These count as data.
+	bases  []field // These are embedded and write or read themselves, so the struct may have inherited such a method.
 }
 
 // field is a field of a struct.
@@ -48,6 +47,8 @@ func shapeOf(t reflect.Type) *shape {
 	return s
 }
 
+func hasMethods(t reflect.Type) bool { return hasWriter(t) || hasReader(t) }
+
 // hasWriter looks up the method of encoding/json/v2 by name, since a program can be built without that package.
 func hasWriter(t reflect.Type) bool {
 	if _, has := t.MethodByName("MarshalJSONTo"); has {
@@ -72,17 +73,16 @@ func isMessage(t reflect.Type) bool {
 
 // addFields sorts the fields of the struct t.
 func (s *shape) addFields(t reflect.Type) {
-	s.isMessage = isMessage(t)
 	for f := range t.Fields() {
 		tag := f.Tag.Get("json")
-		isWriter := f.Anonymous && (hasWriter(f.Type) || hasWriter(reflect.PointerTo(f.Type)))
+		isBase := f.Anonymous && (hasMethods(f.Type) || hasMethods(reflect.PointerTo(f.Type)))
 		described := field{
 			index: f.Index[0], step: "." + f.Name,
 			isExported: f.IsExported(), isEmbedded: f.Anonymous, mayOmit: strings.Contains(tag, ",omit"),
-			isPrivate: !f.IsExported() && !isWriter && !promotesFields(f),
+			isPrivate: !f.IsExported() && !isBase && !promotesFields(f),
 		}
-		if isWriter {
-			s.writers = append(s.writers, described)
+		if isBase {
+			s.bases = append(s.bases, described)
 		}
 		isLeftOut := described.isPrivate && leavesOut(t, f)
 		if tag != "-" && !isLeftOut && !isLock(f.Type) {
