@@ -47,7 +47,7 @@ type Layer struct {
 
 // With returns ctx with g as its innermost grant. It allocates once.
 func With(ctx context.Context, g Grant) *Layer {
-	l := &Layer{Context: ctx, single: [1]Grant{g}, hidesOthers: g.Token == 0}
+	l := &Layer{Context: ctx, single: [1]Grant{g}}
 	l.grants = l.single[:]
 	return l
 }
@@ -94,6 +94,9 @@ func (l *Layer) String() string {
 
 func (l *Layer) last() *Grant { return &l.grants[len(l.grants)-1] }
 
+// hasToken reports whether l exists and is no layer that only hides those around it.
+func (l *Layer) hasToken() bool { return l != nil && l.last().Token != 0 }
+
 func layerOf(ctx context.Context) *Layer {
 	l, _ := ctx.Value(Key{}).(*Layer)
 	return l
@@ -102,7 +105,7 @@ func layerOf(ctx context.Context) *Layer {
 // Innermost returns the innermost grant of ctx, or nil if there is none or it has no token.
 func Innermost(ctx context.Context) *Grant {
 	l := layerOf(ctx)
-	if l == nil || l.last().Token == 0 {
+	if !l.hasToken() {
 		return nil
 	}
 	return l.last()
@@ -124,17 +127,19 @@ func Named(ctx context.Context, name string) *Grant {
 // Counting returns the grants that a storage has to check, the outermost first. It returns nil if [Innermost] does.
 func Counting(ctx context.Context) []Grant {
 	inner := layerOf(ctx)
-	if inner == nil || inner.last().Token == 0 {
+	if !inner.hasToken() {
 		return nil
 	}
 	counting := make([]Grant, 0, len(inner.grants))
 	seen := map[string]bool{} // A storage has one highest token for each name, so the innermost grant of a name counts.
-	for l := inner; l != nil; l = l.around() {
-		if l != inner && l.Yields {
+	for l := inner; l.hasToken(); l = l.around() {
+		isOuter := l != inner
+		if isOuter && l.Yields {
 			continue
 		}
 		for _, g := range slices.Backward(l.grants) {
-			if g.Token == 0 || seen[g.Name] || l != inner && inner.outlives(g) {
+			isOutlived := isOuter && inner.outlives(g)
+			if isOutlived || seen[g.Name] {
 				continue
 			}
 			seen[g.Name] = true
