@@ -11,6 +11,7 @@ import (
 //   - (true, the last error of fn) if fn ran, joined with an error if the outcome was not recorded
 //     or another due time is left to a later call,
 //   - (false, nil) if nothing is due, or a living replica has a scheduled run in progress,
+//   - (false, [ErrNotSucceeded]) if the newest due time has failed or was interrupted, and will get no further attempt,
 //   - (false, error) otherwise. The due time is then left to a later call.
 //
 // A new job runs its newest due time if that is less than a minute old, or within [CatchUp]. A caller
@@ -23,7 +24,8 @@ import (
 // A call with a new schedule that finds another replica's run in progress does not record that schedule, so its due
 // times during that run get no entry in the history, and only the newest of them can still run.
 //
-// Nothing is due after a run that has failed for good. To get an error then, pass [RequireSuccess].
+// Each call returns ErrNotSucceeded for such a failure until the next due time, unless [Repeat] or [RunNow] has succeeded
+// since, or the job is paused. [RequireSuccess] also gives that error for a due time that has not run.
 func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) (ran bool, err error) {
 	defer func() {
 		if !ran {
@@ -45,8 +47,11 @@ func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.C
 	r.from = r.intendedTime(r.clock.at(r.calledAt), r.calledAt)
 	call := &dueCall{replica: r, target: r.from}
 	err = call.serveTarget(ctx)
-	if err != nil || !r.requireSuccess {
+	if err != nil {
 		return call.ran, err
+	}
+	if !r.requireSuccess {
+		return call.ran, call.earlierFailure()
 	}
 	rec, err := call.finalRecord(ctx)
 	if err != nil {
@@ -101,6 +106,22 @@ func (c *dueCall) serveTarget(ctx context.Context) error {
 			past = past.after(next, pause, f)
 		}
 	}
+}
+
+// earlierFailure returns an error if the call had nothing to do because the newest due time has failed for good. A
+// scheduler that repeats a failed call would take nil for the success of that run.
+func (c *dueCall) earlierFailure() error {
+	if c.ran || c.settled == nil {
+		return nil
+	}
+	rec, due := *c.settled, c.calendar.previous(c.target)
+	if !rec.hasFailed(c.calendar, due) {
+		return nil
+	}
+	if summarize(c.about.Name, rec, c.clock.now()).State.Healthy() { // An operator has dealt with the failure.
+		return nil
+	}
+	return c.verdict(rec, due)
 }
 
 func (c *dueCall) dueFactsOf(ctx context.Context, res result) dueFacts {

@@ -9,18 +9,16 @@ import (
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-// ErrNotSucceeded reports under [RequireSuccess] that the newest due time has not succeeded, and that
+// ErrNotSucceeded reports to the caller of [RunDue] that the newest due time has not succeeded, and that
 // waiting would not change that.
 var ErrNotSucceeded = errors.New("job: the newest due time has not succeeded")
 
 // verdict returns the error of RequireSuccess for the newest due time, which may be zero.
 func (r *replica) verdict(rec record, due time.Time) error {
-	entry := rec.entryOf(due)
-	if entry == nil || entry.State == runs.Replaced { // It came before this schedule was deployed.
-		entry = rec.standIn(r.calendar, due)
-	} else if rec.succeeded(due) {
+	if rec.succeeded(due) {
 		return nil
 	}
+	entry := rec.outcomeOf(r.calendar, due)
 	if entry != nil && !entry.Spans(due) {
 		due = cmp.Or(entry.Due, entry.Began)
 	}

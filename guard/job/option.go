@@ -83,9 +83,9 @@ func CatchUp(d time.Duration) Option {
 }
 
 // RequireSuccess makes [RunDue] return nil only if the newest due time has succeeded, on any replica,
-// or the job was paused over it. It is for schedulers that take nil for success, such as a Kubernetes
-// CronJob. RunDue then also waits for another replica's run to end. If it has no other error, it
-// returns [ErrNotSucceeded]. [Run] refuses this option.
+// or the job was paused over it. It is for a scheduler that calls once for each due time, such as a Kubernetes
+// CronJob. RunDue then also waits for another replica's run to end, and returns [ErrNotSucceeded] for a due
+// time that was missed or that came before the job's first call. [Run] refuses this option.
 //
 // RequireSuccess goes by the newest due time and [Status] by the last run, so they can disagree after [RunNow], and
 // for a new job that has not run yet. After a move from guard.OncePer, its last run stands for the due times before

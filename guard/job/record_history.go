@@ -58,6 +58,21 @@ func (r record) succeeded(due time.Time) bool {
 	})
 }
 
+// outcomeOf returns the entry that says how a due time of c went, or nil.
+func (r record) outcomeOf(c calendar, due time.Time) *runs.Run {
+	entry := r.entryOf(due)
+	if entry == nil || entry.State == runs.Replaced { // It came before this schedule was deployed.
+		return r.standIn(c, due)
+	}
+	return entry
+}
+
+// hasFailed reports whether the last attempt for a due time of c has failed or was interrupted.
+func (r record) hasFailed(c calendar, due time.Time) bool {
+	entry := r.outcomeOf(c, due)
+	return entry != nil && (entry.State == runs.Failed || entry.State == runs.Dead)
+}
+
 // standIn returns the newest entry of any schedule, or of OncePer, if it is closer to the due time
 // of c than to the one before. Otherwise it returns nil.
 func (r record) standIn(c calendar, due time.Time) *runs.Run {

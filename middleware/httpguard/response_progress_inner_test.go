@@ -65,7 +65,7 @@ func TestARunDueThatSkipsDoesNotClearTheLossOfItsRun(t *testing.T) {
 		_, err := runDue()
 		require.ErrorIs(t, err, guard.ErrLost)
 		ran, err := runDue()
-		require.NoError(t, err)
+		require.ErrorIs(t, err, job.ErrNotSucceeded)
 		require.False(t, ran)
 	})
 }

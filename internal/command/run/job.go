@@ -64,7 +64,8 @@ outage of the store are logged to stderr; they end holdfast only if it does not 
 Exit codes:
   that of the command's last attempt; 128+N if signal N ended it, or came between runs
   0    --once: also if nothing is due, or another machine is running the job
-  1    --require-success: the newest due time has not succeeded, and nothing is pending
+  1    --once: the newest due time has failed in an earlier call, which is printed only
+       at a terminal; --require-success: it has not succeeded, and nothing is pending
   64   wrong usage; --repeat: there is no such due time
   69   the store refused; with --once, --now or --repeat also if it was silent for 30 s
   75   --once, --now, --repeat: the lock did not become free

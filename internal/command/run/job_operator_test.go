@@ -133,7 +133,7 @@ func TestOnlyRetryRepeatsAChildThatExitsLikeAnInnerRun(t *testing.T) {
 		t.Run("by default", func(t *testing.T) {
 			f := newFleet(t)
 			assert.Equal(t, code, f.shell(script, f.once()...).End())
-			assert.Zero(t, f.shell(script, f.once()...).End())
+			assert.Equal(t, 1, f.shell(script, f.once()...).End())
 			assert.Equal(t, job.Failed, f.status().State)
 		})
 		t.Run("with a retry", func(t *testing.T) {

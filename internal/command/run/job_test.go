@@ -99,8 +99,20 @@ func TestJobOnceRetriesAndThenHasNothingToDo(t *testing.T) {
 	assert.Regexp(t, `^.*attempt 1 failed: exit code 11\n.*attempt 2 failed: exit code 12\n$`, p.Err.String())
 
 	p = f.shell("echo ran", f.once()...)
-	assert.Zero(t, p.End())
-	assert.Empty(t, p.next()+p.Err.String())
+	assert.Equal(t, 1, p.End())
+	assert.Empty(t, p.next()+p.Err.String(), "cron would send a mail for each check")
+}
+
+// A CronJob starts another pod after a failure, and takes its exit code for that of the job.
+func TestJobOnceFailsAgainForAFailedDueTimeUntilItIsRepeated(t *testing.T) {
+	f := newFleet(t)
+	require.Equal(t, 7, f.shell("exit 7", f.once()...).End())
+	second := f.shell("echo ran", f.once()...)
+	assert.Equal(t, 1, second.End())
+	assert.Empty(t, second.next())
+
+	require.Zero(t, f.shell("true", "--repeat").End())
+	assert.Zero(t, f.shell("exit 7", f.once()...).End())
 }
 
 func TestJobInterruptedByASignalIsRepeatedByAnotherReplica(t *testing.T) {
@@ -150,7 +162,7 @@ func TestJobAtMostOnceIsNotRepeated(t *testing.T) {
 	assert.Zero(t, f.shell("exit 1", f.once()...).End(), "another replica is running it")
 	p.Signal(syscall.SIGTERM)
 	assert.Equal(t, 143, p.End())
-	assert.Zero(t, f.shell("exit 1", f.once()...).End())
+	assert.Equal(t, 1, f.shell("exit 7", f.once()...).End())
 	assert.Equal(t, job.Dead, f.status().State)
 }
 

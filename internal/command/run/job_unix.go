@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/term"
+
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
@@ -153,7 +155,11 @@ func (r *jobRunner) exit(ctx context.Context, err error) (code int, by syscall.S
 		}
 		return last.code, last.by
 	case errors.Is(err, job.ErrNotSucceeded):
-		return cli.Fail(os.Stderr, cli.Failed, "job: %v", jobError{err}), 0
+		// The run has reported its own failure, and cron would send a mail for each later check that prints a line.
+		if r.job.requireSuccess || term.IsTerminal(int(os.Stderr.Fd())) {
+			warn("job", "%s", cli.Plain(jobError{err}.Error()))
+		}
+		return cli.Failed, 0
 	}
 	return r.refused(r.name, jobError{err})
 }
