@@ -29,7 +29,7 @@ const (
 	JobAbandoned JobKind = "abandoned"
 
 	JobChecked JobKind = "checked" // The record was read or written; Next and LastSuccess are set.
-	JobBlocked JobKind = "blocked" // This replica cannot tell what is due, run it or record its outcome, as after a lost lock; Err is set.
+	JobBlocked JobKind = "blocked" // This replica cannot tell what is due, run it or record its outcome, or a run has made the job overdue; Err is set.
 	JobStopped JobKind = "stopped" // job.Run has returned on this replica, or job.Forget has succeeded.
 )
 

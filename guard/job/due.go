@@ -92,7 +92,13 @@ func (c *dueCall) serveTarget(ctx context.Context) error {
 			return c.unlessMadeGood(c.runErr, res.record, c.target)
 		case dueIsOvertaken:
 			return c.unlessMadeGood(c.runErr, res.record, c.target)
-		case dueIsLeftToRunner, dueKeepsRunError:
+		case dueIsLeftToRunner:
+			// The runner reports this too, but cron holds back the output of a process until it ends.
+			if reached(c.overdueAt(res.record), f.now) {
+				c.reportOverdue(ctx, res.record)
+			}
+			return c.runErr
+		case dueKeepsRunError:
 			return c.runErr
 		case dueFails, dueTimesOut:
 			return joined(c.runErr, res.err)

@@ -119,10 +119,14 @@ func (r *replica) call(ctx context.Context, noted record, open runs.Open, overru
 		}()
 		err = r.fn(work, due)
 	}()
+	overdue := r.whenOverdue(noted)
 	for closed, cancelled := r.name.Closed(), r.callCtx.Done(); ; {
 		select {
 		case o := <-done:
 			return o
+		case <-overdue:
+			r.reportOverdue(ctx, noted)
+			overdue = time.After(idleCheck)
 		case <-overrun:
 			noted = overrunning(noted)
 			_ = r.save(ctx, noted) // The outcome follows if the lease lasts.

@@ -89,7 +89,7 @@ func (o *jobObserver) Job(ctx context.Context, e guard.JobEvent) {
 			o.log("%q lost its lock: %v", e.Name, jobError{e.Err})
 			return
 		}
-		o.log("%q is blocked, still trying: %v", e.Name, jobError{e.Err})
+		o.log("%q is blocked: %v", e.Name, jobError{e.Err})
 	}
 }
 
