@@ -27,7 +27,7 @@ func (r *replica) check(ctx context.Context, idle idleUntil) result {
 		r.from = r.clock.at(r.calledAt)
 	}
 	now := r.clock.now()
-	read := readFacts{version: saved.Version, now: now, wasAhead: r.isAheadOf(now), hasBacklog: backlog() > 0}
+	read := readFacts{version: saved.Version, now: now, wasAhead: r.isAheadOf(now), hasBacklog: r.backlog() > 0}
 	switch idle.decide(read) {
 	case readStaysIdle:
 		return result{idle: idle}

@@ -47,7 +47,7 @@ type readFacts struct {
 	version    guard.Version
 	now        time.Time // This is by the store's clock.
 	wasAhead   bool      // See [policy.isAheadOf].
-	hasBacklog bool      // Other jobs of the process are waiting for their checks.
+	hasBacklog bool      // Other jobs of the Guard are waiting for their checks.
 }
 
 // isAheadOf reports whether this replica remembers a time that is far in the future, since a clock was wrong then.

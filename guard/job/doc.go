@@ -45,15 +45,15 @@
 // # Many jobs that are due together
 //
 // Any number of jobs can run at once, but [Run] limits how many check at once whether they are due. A Guard starts with
-// 16 checks, and allows up to 448 while its reads come back quickly. A process allows 512. So a slow store gets no more
-// requests than a quick one, as long as it serves about 50 a second for each replica. The price is that jobs wait:
+// 16 checks, and allows up to 512 while its reads come back quickly. So a slow store gets no more requests than a quick
+// one, as long as it serves about 50 a second for each replica. Guards share no limit, so a slow store does not delay the
+// jobs of another. The price is that its own jobs wait:
 //
 //   - On a store that keeps up, 500 jobs have begun after 11 round trips, where one job needs 4.
 //   - If most reads take 400 ms longer than the quickest, the Guard goes back to 16 at once, even if a bad link is the cause.
-//   - The Guard's limit holds a job back for at most a quarter of the time until its next due time, or a quarter of
-//     [CatchUp]. After that only the limit of the process applies, and a slow store can get repeated requests.
-//   - A slow store keeps its share of the 512, and can then delay the jobs of another store in the process. A check on a
-//     silent store gives up its share after 500 ms, or 2.5 s if the store was slow before.
+//   - The lowered limit holds a job back for at most a quarter of the time until its next due time, or a quarter of
+//     [CatchUp]. After that only the limit of 512 applies, and a slow store can get repeated requests.
+//   - A check on a silent server counts for 500 ms, or 2.5 s if the store was slow before.
 //
 // # A changed schedule
 //

@@ -109,7 +109,7 @@ func (w *watcher) step(ctx context.Context) (time.Duration, error) {
 	}
 
 	// The facts are gathered again, since an observer may have taken its time.
-	next, pause := w.decideRun(runFacts{checkFacts: w.factsOf(ctx, res), poll: w.poll, backlog: backlog()})
+	next, pause := w.decideRun(runFacts{checkFacts: w.factsOf(ctx, res), poll: w.poll, backlog: w.backlog()})
 	switch next {
 	case runEnds:
 		return 0, res.err

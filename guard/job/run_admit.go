@@ -3,52 +3,34 @@ package job
 import (
 	"context"
 	"math"
-	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/runs"
-	"github.com/holdfast-go/holdfast/internal/timers"
 )
 
 // If thousands of jobs are checked at once, their requests time out in the queues of the process or the store, and are
-// sent again. So a check needs a permit, which counts against two limits: maxChecks for the process, and the
-// [runs.Window] of its Guard, which follows the speed of the store.
-const (
-	maxChecks = 512
+// sent again. So a check needs a permit of its Guard's [runs.Window], which follows the speed of the store.
+//
+// A permit expires, because an unreachable server must not hold up the jobs on another. It is renewed while the
+// store is congested, since more checks would only overload it.
+const permitTTL = 500 * time.Millisecond
 
-	// A permit expires, because an unreachable server must not hold up the jobs on another. It is renewed while the
-	// store is congested, since more checks would only overload it.
-	permitTTL = 500 * time.Millisecond
-)
-
-// These count the checks of the process.
-var (
-	checking atomic.Int64 // They have a permit.
-	waiting  atomic.Int64 // They wait for one, at either limit.
-	polling  atomic.Int64 // They wait at maxChecks. They poll, because a channel could not be shared between synctest bubbles.
-)
-
-// backlog estimates how long the checks will take that exceed the limit of the process.
-func backlog() time.Duration {
-	excess := max(checking.Load()+waiting.Load()-maxChecks, 0)
-	return min(time.Duration(excess)*400*time.Microsecond, maxPoll)
+// backlog estimates how long the checks of the Guard will take that exceed its limit. It is zero for a caller that
+// takes no permits.
+func (r *replica) backlog() time.Duration {
+	if r.window == nil {
+		return 0
+	}
+	return min(time.Duration(r.window.Backlog())*400*time.Microsecond, maxPoll)
 }
 
 // admit waits for a permit, or until ctx ends. release may be called more than once.
 func (r *replica) admit(ctx context.Context) (release func()) {
-	waiting.Add(1)
-	defer waiting.Add(-1)
 	p := &permit{window: r.window, isInWindow: r.enterWindow(ctx)}
-	for checking.Add(1) > maxChecks && ctx.Err() == nil {
-		checking.Add(-1)
-		// All waiters together poll about 40,000 times a second, however many they are.
-		select {
-		case <-timers.After(time.Millisecond + rand.N(time.Duration(polling.Add(1))*50*time.Microsecond)):
-		case <-ctx.Done():
-		}
-		polling.Add(-1)
+	if !r.window.TakePermit(ctx) {
+		p.leaveWindow()
+		return func() {}
 	}
 	p.startExpiry()
 	return p.release
@@ -74,7 +56,7 @@ func (r *replica) timeUntilMissed() time.Duration {
 	return left
 }
 
-// permit is counted in checking until it is released.
+// permit is one that [runs.Window.TakePermit] has given out.
 type permit struct {
 	window     *runs.Window
 	isInWindow bool // It is counted in the window too.
@@ -114,8 +96,12 @@ func (p *permit) release() {
 func (p *permit) releaseLocked() {
 	p.expiry.Stop()
 	p.expiry = nil
+	p.window.ReturnPermit()
+	p.leaveWindow()
+}
+
+func (p *permit) leaveWindow() {
 	if p.isInWindow {
 		p.window.Leave()
 	}
-	checking.Add(-1)
 }

@@ -226,6 +226,25 @@ func TestOneStoreDoesNotHoldUpTheJobsOfAnother(t *testing.T) {
 	}
 }
 
+// After 15 s the checks of the slow store stop waiting for their window, and take all permits of their Guard. On a
+// distant store the other jobs need to go past their window too.
+func TestASlowStoreCostsTheJobsOfAnotherNoRun(t *testing.T) {
+	const jobs, dueTimes = 100, 12
+	for _, trip := range []time.Duration{time.Millisecond, 450 * time.Millisecond} {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			f.at("59m35s")
+			slow, other := startRush(t, 1, 3000, job.Every(time.Minute)), startRush(t, 1, jobs, job.Every(5*time.Second))
+			f.at("59m59s")
+			before, _ := other.runs()
+			slow.slowDown(oneAtATime(5 * time.Millisecond))
+			other.slowDown(afterTrip(trip))
+			f.at("1h59s")
+			runs, _ := other.runs()
+			assert.Equal(t, dueTimes*jobs, runs-before, "with a round trip of %v", trip)
+		})
+	}
+}
+
 // Only every hundredth job is on a server that answers.
 func TestTheSilentServersOfAClusterDelayTheJobsOnAnotherBySeconds(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {

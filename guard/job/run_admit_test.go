@@ -1,47 +1,58 @@
 package job_test
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 
 	"github.com/holdfast-go/holdfast/guard/job"
-	"github.com/holdfast-go/holdfast/guard/memstore"
 )
 
-func TestManyJobsTakeTurnsToAskButRunTogether(t *testing.T) {
-	for _, delay := range []time.Duration{100 * time.Millisecond, 900 * time.Millisecond} {
-		inFleet(t, func(t *testing.T, f *fleet) {
-			f.at("59m")
-			for range 520 {
-				f.store = memstore.New()
-				f.run(hourly, takes(time.Minute)).delay.Store(int64(delay))
-			}
-			f.at((time.Hour + delay).String())
-			assert.Len(t, f.called(), 512)
-			// A permit is free once its run begins, and after half a second at the latest.
-			time.Sleep(min(delay, 500*time.Millisecond) + 10*time.Millisecond)
-			assert.Len(t, f.called(), 520)
-		})
-	}
+// sibling returns the member for another job of the same Guard.
+func (m *member) sibling(number int) *member {
+	return &member{name: m.locks.Name("report", strconv.Itoa(number))}
+}
+
+func TestAGuardChecksAtMost512JobsAtOnce(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.at("59m")
+		r := startRush(t, 1, 520, hourly, job.CatchUp(time.Second))
+		r.slowDown(afterTrip(900 * time.Millisecond))
+		f.at("1h249ms")
+		assert.EqualValues(t, 16, r.store.requests.Load())
+		f.at("1h499ms")
+		assert.EqualValues(t, 512, r.store.requests.Load(), "after a quarter of CatchUp")
+		f.at("1h500ms")
+		assert.EqualValues(t, 520, r.store.requests.Load(), "after the first permits have expired")
+	})
+}
+
+func TestAnyNumberOfJobsRunTogether(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.at("59m")
+		m := f.member()
+		for i := range 520 {
+			f.runOn(m.sibling(i), hourly, takes(time.Minute))
+		}
+		f.at("1h")
+		assert.Len(t, f.called(), 520)
+	})
 }
 
 func TestAPostponedLookLosesNoRun(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		f.at("59m")
-		var members []*member
-		for range 600 {
-			f.store = memstore.New()
-			members = append(members, f.run(hourly, succeed))
+		m, operator := f.member(), f.member()
+		for i := range 600 {
+			f.runOn(m.sibling(i), hourly, succeed)
 		}
 		f.at("59m30s")
-		for i, m := range members {
-			if i%10 == 0 { // The record changes, but the due time is not taken.
-				assert.NoError(t, job.RunNow(t.Context(), m.name, succeed))
-			}
-			m.delay.Store(int64(100 * time.Millisecond))
+		for i := 0; i < 600; i += 10 { // The record changes, but the due time is not taken.
+			assert.NoError(t, job.RunNow(t.Context(), operator.sibling(i).name, succeed))
 		}
+		m.delay.Store(int64(100 * time.Millisecond))
 		f.at("1h2s")
 		assert.Len(t, f.called(), 600)
 	})

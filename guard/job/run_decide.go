@@ -21,7 +21,7 @@ const (
 type runFacts struct {
 	checkFacts
 	poll    time.Duration // This was the pause before the check if the previous one was incomplete, and is otherwise zero.
-	backlog time.Duration // See [backlog].
+	backlog time.Duration // See [replica.backlog].
 }
 
 // runStep is what Run does after a check.

@@ -37,7 +37,7 @@ func TestAWindowFollowsTheTimeThatReadsSpendInAQueue(t *testing.T) {
 		{queueing: 200 * time.Millisecond, reads: 10, want: 50},
 		{queueing: 400 * time.Millisecond, reads: 10, want: 50},
 		{queueing: 401 * time.Millisecond, reads: 10, want: 40},
-		{queueing: 0, reads: 1000, want: 448},
+		{queueing: 0, reads: 1000, want: 512},
 		{queueing: time.Second, reads: 1000, want: 16},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -88,6 +88,24 @@ func TestWaitersAreAdmittedAsRoomBecomesFree(t *testing.T) {
 		assert.False(t, <-entered)
 		w.Leave()
 		assert.Equal(t, 1, fill(&w), "a waiter that has left takes no room")
+	})
+}
+
+func TestChecksBeyondThePermitsWaitAndCountAsBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w runs.Window
+		times(512, func() { assert.True(t, w.TakePermit(t.Context())) })
+		assert.Zero(t, w.Backlog())
+		ctx, cancel := context.WithCancel(t.Context())
+		taken := make(chan bool, 2)
+		times(cap(taken), func() { go func() { taken <- w.TakePermit(ctx) }() })
+		synctest.Wait()
+		assert.Equal(t, 2, w.Backlog())
+		w.ReturnPermit()
+		assert.True(t, <-taken)
+		cancel()
+		assert.False(t, <-taken)
+		assert.Zero(t, w.Backlog())
 	})
 }
 
