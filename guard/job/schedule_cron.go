@@ -26,18 +26,20 @@ const maxCron = 1000
 // that has it twice, and at 03:00 on the night that skips it. A schedule for every hour follows
 // real time: it is due in both of the repeated hours.
 //
-// The cron of Linux demands both day fields if one of them begins with a star. So it runs "0 3 1-7 * */7" on the
-// first Sunday of the month, whereas here that means days 1 to 7 and every Sunday. Cron logs a warning with both
-// readings to slog.Default, unless the line is written without a star, as in "0-6/7". For the meaning of Linux,
-// schedule days 1 to 7 and check the weekday of the due time in the function.
+// A line that the cron of Linux runs on other days is an ErrInvalid too. Linux demands both day fields if one of them
+// begins with a star, so "0 3 1-7 * */7" is the first Sunday of the month there, and days 1 to 7 and every Sunday in
+// Kubernetes. For the first, schedule days 1 to 7 and check the weekday of the due time in the function. For the
+// second, write a range in place of the star, as the error shows.
 func Cron(expr string, zone *time.Location) (Schedule, error) {
 	s, err := parseCron(expr, zone)
-	if c, ok := s.(crontab); ok {
-		c.warnOfDialect()
+	if c, ok := s.(crontab); ok && c.differsOnLinux() {
+		return nil, invalid("cron %s runs on other days on Linux than in Kubernetes, since they combine its day fields differently; "+
+			"for the days of Kubernetes, write %q", advice.Quote(expr), c.portable())
 	}
 	return s, err
 }
 
+// parseCron also reads the schedules of a record, which may have a line that Cron refuses.
 func parseCron(expr string, zone *time.Location) (Schedule, error) {
 	quoted := advice.Quote(expr)
 	if len(expr) > maxCron {

@@ -1,8 +1,6 @@
 package job
 
 import (
-	"fmt"
-	"log/slog"
 	"strings"
 	"time"
 )
@@ -11,49 +9,48 @@ import (
 // have to match, and otherwise one is enough.
 const starBit = 1 << 63
 
-// warnOfDialect logs both readings of a line that the cron of Linux runs on other days. The parser
+// These are the positions of the day fields in a line.
+const dayOfMonth, dayOfWeek = 2, 4
+
+// differsOnLinux reports whether the cron of Linux runs the line on other days. The parser
 // takes a day field for unrestricted if one of its items is a star without a step. Vixie cron and
 // its descendants do so if the field begins with a star.
 //
 // Source: crontab(5), https://man7.org/linux/man-pages/man5/crontab.5.html
-func (c crontab) warnOfDialect() {
+func (c crontab) differsOnLinux() bool {
+	if strings.HasPrefix(c.text, "@") {
+		return false
+	}
 	fields := strings.Fields(c.text)
-	if len(fields) != 5 {
-		return
-	}
-	linux, spec := c, *c.spec
-	linux.spec, spec.Dom, spec.Dow = &spec, spec.Dom&^starBit, spec.Dow&^starBit
-	if strings.ContainsAny(fields[2][:1]+fields[4][:1], "*?") {
-		spec.Dom |= starBit
-	}
-	if linux.needsBothDays() == c.needsBothDays() {
-		return
-	}
-	// Weekdays and dates repeat after 28 years.
-	now := time.Now().In(c.zone)
-	for day := time.Date(now.Year(), now.Month(), now.Day(), 12, 0, 0, 0, c.zone); day.Year() <= now.Year()+28; day = day.AddDate(0, 0, 1) {
-		if c.matches(day) != linux.matches(day) {
-			slog.Warn("the cron of Linux reads this schedule differently", "cron", c.text, "here", c.reading(day), "linux", linux.reading(day))
-			return
+	needsBothDays := (c.spec.Dom|c.spec.Dow)&starBit != 0
+	linuxNeedsBothDays := strings.ContainsAny(fields[dayOfMonth][:1]+fields[dayOfWeek][:1], "*?")
+	return needsBothDays != linuxNeedsBothDays && !c.listsAllDays()
+}
+
+// listsAllDays reports whether each day field matches every day of the line's months, so that it does not matter how
+// they combine.
+func (c crontab) listsAllDays() bool {
+	const allWeekdays, leapYear = 1<<7 - 1, 2000
+	for day := time.Date(leapYear, time.January, 1, 0, 0, 0, 0, time.UTC); day.Year() == leapYear; day = day.AddDate(0, 0, 1) {
+		if c.spec.Month>>day.Month()&1 != 0 && c.spec.Dom>>day.Day()&1 == 0 {
+			return false
 		}
 	}
+	return c.spec.Dow&allWeekdays == allWeekdays
 }
 
-func (c crontab) needsBothDays() bool { return (c.spec.Dom|c.spec.Dow)&starBit != 0 }
-
-func (c crontab) matches(day time.Time) bool {
-	inMonth, inWeek := c.spec.Dom>>day.Day()&1 != 0, c.spec.Dow>>day.Weekday()&1 != 0
-	return c.spec.Month>>day.Month()&1 != 0 && (inMonth && inWeek || !c.needsBothDays() && (inMonth || inWeek))
+// portable returns a line with the same due times, which Linux reads in the same way.
+func (c crontab) portable() string {
+	fields := strings.Fields(c.text)
+	fields[dayOfMonth] = portableDays(fields[dayOfMonth], c.spec.Dom, "1-31")
+	fields[dayOfWeek] = portableDays(fields[dayOfWeek], c.spec.Dow, "0-6")
+	return strings.Join(fields, " ")
 }
 
-// reading says how the day fields combine, and what that means for a day on which the readings differ.
-func (c crontab) reading(day time.Time) string {
-	rule, result := "day of month OR day of week", "due"
-	if c.needsBothDays() {
-		rule = "day of month AND day of week"
+// portableDays returns a lone star for a field that is not restricted, and otherwise the field without stars.
+func portableDays(field string, parsed uint64, wholeRange string) string {
+	if parsed&starBit != 0 {
+		return "*"
 	}
-	if !c.matches(day) {
-		result = "not due"
-	}
-	return fmt.Sprintf("%s, so %s on %s", rule, result, day.Format("Mon 2006-01-02"))
+	return strings.NewReplacer("*", wholeRange, "?", wholeRange).Replace(field)
 }

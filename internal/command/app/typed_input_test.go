@@ -109,12 +109,12 @@ func TestTypedInput(t *testing.T) {
 		assert.Equal(t, cli.Usage, cmd.ProcessState.ExitCode())
 		assert.NotContains(t, string(out), "hush")
 	})
-	t.Run("the warning about the zone does not depend on the season", func(t *testing.T) {
-		for zone, warns := range map[string]bool{"Europe/London": true, "Atlantic/Azores": true, "Africa/Abidjan": false} {
-			cmd := clitest.Command("job", "--once", "--store", addr, "--cron", "@yearly", "zoned", "--", "true")
+	t.Run("the refusal of a doubtful zone does not depend on the season", func(t *testing.T) {
+		for zone, code := range map[string]int{"Europe/London": cli.Usage, "Atlantic/Azores": cli.Usage, "Africa/Abidjan": cli.OK} {
+			cmd := clitest.Command("job", "--once", "--store", addr, "--cron", "@daily", "zoned", "--", "true")
 			cmd.Env = append(cmd.Env, "TZ="+zone)
 			out, _ := cmd.CombinedOutput()
-			assert.Equal(t, warns, strings.Contains(string(out), "set --tz"), zone)
+			assert.Equal(t, code, cmd.ProcessState.ExitCode(), "%s: %s", zone, out)
 		}
 	})
 	t.Run("a warning appears once", func(t *testing.T) {

@@ -2,6 +2,7 @@ package look
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,8 +22,7 @@ Lists the jobs of "holdfast job" and of the Go package job. PATTERN is written a
 "holdfast ls". "holdfast show NAME" prints a job's last 20 runs with their errors.
 
 Flags:
-  --check    exit with 1 if a job needs attention, or if PATTERN is given (other
-             than "*") and no such job has a record
+  --check    exit with 1 if a job needs attention, or if no job is found
   --pause    wait for a run in progress, then begin no other until --resume. Due
              times in the pause are recorded as paused, and those that were already
              waiting as missed. Only "holdfast job --repeat" runs them later.
@@ -60,7 +60,7 @@ func (c *command) jobs(ctx context.Context) (int, error) {
 	switch {
 	case err != nil:
 		return cli.OK, err
-	case len(found) == 0 && (c.changes() || c.check && c.arg != "*"):
+	case len(found) == 0 && (c.changes() || c.check):
 		return cli.Failed, c.noJob(ctx)
 	case len(found) == 0:
 		fmt.Fprintln(c.hints, "No jobs found.")
@@ -88,6 +88,9 @@ func (c *command) jobs(ctx context.Context) (int, error) {
 
 // noJob says why a name or pattern has no job.
 func (c *command) noJob(ctx context.Context) error {
+	if c.arg == "*" {
+		return errors.New("no job has a record on this server and under this prefix")
+	}
 	if saved, _, _ := c.loadJob(ctx, c.arg); runs.IsRecord(saved.Value) {
 		return fmt.Errorf("%q is no job: %w; after a move from once it becomes one by its first due time", c.arg, advice.NameOfOnce.WithName(c.arg))
 	}

@@ -22,7 +22,7 @@ func TestJobsChangesAJobOnAStoreWithAShortMaxTTL(t *testing.T) {
 			}
 			store := strings.Join(urls, ",")
 			// This call also waits for the end of the restart grace.
-			code, _, says := run("job", "--store", store, "--once", "--ttl", "3s", "--catch-up", "2d", "--cron", "@daily", "report", "--", "true")
+			code, _, says := run("job", "--store", store, "--once", "--ttl", "3s", "--catch-up", "2d", "--cron", "@daily", "--tz", "UTC", "report", "--", "true")
 			require.Zero(t, code, says)
 
 			for _, step := range [][2]string{{"--pause", "report is paused"}, {"--resume", "report is not paused"}, {"--forget", "Forgot report"}} {

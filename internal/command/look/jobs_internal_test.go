@@ -83,7 +83,8 @@ func TestJobsAreListedCheckedAndForgotten(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		assert.Contains(t, s.exits(1, "jobs --check"), "good (overdue)")
 		s.exits(0, "jobs --forget good")
-		assert.Empty(t, s.exits(0, "jobs --check"))
+		assert.Contains(t, s.exits(1, "jobs --check"), "no job has a record")
+		s.exits(0, "jobs")
 	})
 }
 

@@ -27,7 +27,8 @@ pauses the job.
 
 Flags:
   --cron EXPR      five crontab fields, @daily or '@every 90s' (always in UTC)
-  --tz ZONE        the zone of EXPR; default UTC, whatever the machine's zone is.
+  --tz ZONE        the zone of EXPR; default UTC, whatever the machine's zone is. --once
+                   needs it if EXPR means other times in that zone than in UTC.
                    If replicas differ in EXPR or ZONE, both schedules are run.
   --once           run what is due and exit, for a crontab line or a timer. It waits
                    for a pending retry, and for another runner's sign of life. A new job
@@ -175,6 +176,9 @@ func (j *jobOptions) resolve(f *flag.FlagSet) error {
 	if j.schedule, err = job.Cron(j.cron, zone); err != nil {
 		return fmt.Errorf("--cron: %w", jobError{err})
 	}
+	if j.once && !j.given["tz"] {
+		return checkZone(j.cron, j.schedule, time.Local)
+	}
 	return nil
 }
 
@@ -199,13 +203,6 @@ func (j *jobOptions) policy() (opts []job.Option) {
 
 // stays reports whether holdfast goes on after a run.
 func (j *jobOptions) stays() bool { return !j.once && !j.now && !j.repeat }
-
-// zoneInDoubt reports whether cron, which uses the local zone, may mean other times than the schedule.
-func (j *jobOptions) zoneInDoubt() bool {
-	_, january := time.Date(time.Now().Year(), time.January, 1, 0, 0, 0, 0, time.Local).Zone()
-	_, july := time.Date(time.Now().Year(), time.July, 1, 0, 0, 0, 0, time.Local).Zone()
-	return j.once && !j.given["tz"] && (january != 0 || july != 0) && !strings.Contains(j.cron, "@every")
-}
 
 // cronIsCut reports whether --cron is only the first word of a schedule.
 func (j *jobOptions) cronIsCut() bool {

@@ -120,10 +120,10 @@ func TestAJobThatPausesItselfDoesNotWaitForItself(t *testing.T) {
 	assert.Contains(t, p.Err.String(), "would wait for itself")
 }
 
-func TestJobWarnsOfALineThatLinuxReadsDifferently(t *testing.T) {
+func TestJobRefusesALineThatLinuxReadsDifferently(t *testing.T) {
 	p := newFleet(t).shell("true", "--once", "--tz=UTC", "--cron=0 3 */2 * 1")
-	assert.Zero(t, p.End())
-	assert.Regexp(t, `^holdfast: WARN the cron of Linux .* OR .* AND .*\n$`, p.Err.String())
+	assert.Equal(t, 64, p.End())
+	assert.Contains(t, p.Err.String(), `write "0 3 1-31/2 * 1"`)
 }
 
 // An exit code may mean anything, so that of an inner holdfast does not count as an interruption.

@@ -48,9 +48,6 @@ func (o options) runJob() int {
 	if err != nil {
 		return cli.Fail(os.Stderr, cli.Usage, "job: %v", err)
 	}
-	if o.job.zoneInDoubt() {
-		events.log("--cron is read in UTC, which differs from this machine's zone for all or part of the year; set --tz")
-	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	r := jobRunner{options: o, name: name, events: events, signals: &signalRouter{stop: cancel}}

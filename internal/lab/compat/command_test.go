@@ -35,22 +35,30 @@ func TestCommandMatchesGoldenFiles(t *testing.T) {
 				tier.ReleaseOnly(t, "neither a release nor its golden files change")
 			}
 			for _, file := range files {
-				runCases(t, file, commandEnvironment(t, v))
+				runCases(t, file, v)
 			}
 		})
 	}
 }
 
-func runCases(t *testing.T, file string, env []string) {
+// changedCodes has the cases of the release whose exit code has changed on purpose, each with a step in the changelog.
+var changedCodes = map[string]int{
+	"holdfast jobs --prefix job: --encoded --forget %79early; holdfast jobs --prefix job: --check": 1,
+}
+
+func runCases(t *testing.T, file string, v version) {
+	env := commandEnvironment(t, v)
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	var lines []string
 	for i, line := range strings.Split(string(text), "\n") {
 		var code int
 		if _, err := fmt.Sscanf(line, "exit %d", &code); err == nil {
-			t.Run(fmt.Sprint(file, ":", i+1), func(t *testing.T) {
-				runCase(t, env, strings.TrimPrefix(lines[0], "$ "), lines[1:], code)
-			})
+			script := strings.TrimPrefix(lines[0], "$ ")
+			if changed, ok := changedCodes[script]; ok && v == current {
+				code = changed
+			}
+			t.Run(fmt.Sprint(file, ":", i+1), func(t *testing.T) { runCase(t, env, script, lines[1:], code) })
 			lines = nil
 		} else if line != "" && line[0] != '#' {
 			lines = append(lines, line)
@@ -125,7 +133,7 @@ func commandEnvironment(t *testing.T, v version) []string {
 	down.Refuse()
 	takeLocks(t, server)
 	return []string{
-		"PATH=" + bin + ":" + os.Getenv("PATH"),
+		"PATH=" + bin + ":" + os.Getenv("PATH"), "TZ=UTC",
 		"HOLDFAST_STORE=" + server.Addr(), "REDIS=" + server.Addr(), "REFUSING=" + refusing.Addr(), "DOWN=" + down.Addr(),
 	}
 }
