@@ -68,6 +68,18 @@
 //   - After a signal to the group, a clean-up that leaves the group at once, as the programs timeout and setsid do, can get
 //     the signal too. holdfast cannot tell it from a process that the signal has missed. --signal-child-only spares it.
 //
+// # The watchdog
+//
+// A second process of the same program, which ps shows as lock-watchdog, runs beside the child. If holdfast dies, it
+// kills the child and its descendants without a TERM first. It finds them by their parents, and by a variable
+// HOLDFAST_RUN_* in their environment. The first process of a container needs no watchdog, and starts none. The child
+// or some of its descendants run on without the lock in these cases:
+//
+//   - holdfast is stopped and does not die, or the watchdog is killed too.
+//   - A process lacks that variable, and has lost its parent in the last half second or together with holdfast.
+//   - A process keeps changing its id, by forking and exiting every few milliseconds.
+//   - Linux has no /proc, so that the watchdog cannot be started. holdfast then prints a warning.
+//
 // # Time limits and jobs
 //
 //   - If TERM, INT or QUIT reaches "holdfast job" while --timeout is ending its child, the attempt counts as interrupted

@@ -91,6 +91,8 @@ func Main(args []string) int {
 	case completeCommand:
 		fmt.Println(strings.Join(candidates(rest), "\n"))
 		return cli.OK
+	case run.WatchdogCommand:
+		return run.Watchdog(rest)
 	case demo.ReplicaCommand:
 		return demo.Replica()
 	case "version", "--version", "-version":

@@ -84,7 +84,7 @@ func (b *broadcast) stopMore(patient bool) (unsettled bool) {
 func (b *broadcast) concerned() []process {
 	family := b.family()
 	for _, p := range family {
-		if _, witness := b.witnessIDs.Load(p.pid); !witness && b.matches(p) {
+		if !b.isHelper(p.pid) && b.matches(p) {
 			b.targets[p.pid] = true
 		}
 	}

@@ -17,17 +17,18 @@ import (
 
 // command is the process that runs under the lock, with all that it has started.
 type command struct {
-	process *os.Process
-	witness witnesses          // Only the relay uses them once the command has started.
-	others  map[int]bool       // children that we had before
-	status  syscall.WaitStatus // of process; for whoever has seen ended
-	ended   chan struct{}      // closed when process has ended
-	gone    chan struct{}      // closed when nothing is left of the command
+	process  *os.Process
+	witness  witnesses          // Only the relay uses them once the command has started.
+	watchdog *watchdog          // Only reap uses it once the command has started.
+	others   map[int]bool       // children that we had before
+	status   syscall.WaitStatus // of process; for whoever has seen ended
+	ended    chan struct{}      // closed when process has ended
+	gone     chan struct{}      // closed when nothing is left of the command
 
 	settleWithin time.Duration // It limits how long a signal waits for forks in progress.
 
-	witnessIDs sync.Map  // It has the process ids of the witnesses, which are no part of the command.
-	failedAt   time.Time // It says when a leftover process last failed, and may be read once gone is closed.
+	helperIDs sync.Map  // It has the process ids of the witnesses and the watchdog, which are no part of the command.
+	failedAt  time.Time // It says when a leftover process last failed, and may be read once gone is closed.
 }
 
 // start runs path with args, the first of which is its name. All files that our caller has
@@ -45,20 +46,40 @@ func start(path string, args []string) (*command, error) {
 	}
 	// Before the command, which may ask for the keyboard at once: the system would stop us, and our
 	// shell would not hear of it while we start a process.
-	c.witness = c.newWitnesses()
-	attr := &os.ProcAttr{Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}}
+	c.witness, c.watchdog = c.newWitnesses(), c.startWatchdog()
+	attr := &os.ProcAttr{Env: c.watchdog.environ(), Files: []*os.File{os.Stdin, os.Stdout, os.Stderr}}
 	var err error
 	c.process, err = os.StartProcess(path, args, attr)
 	if errors.Is(err, syscall.ENOEXEC) { // a script without #!, which is the shell's
 		c.process, err = os.StartProcess("/bin/sh", append([]string{"sh", path}, args[1:]...), attr)
 	}
 	if err != nil {
-		c.witness.dismiss()
+		c.endHelpers()
 		return nil, err
 	}
+	c.watchdog.watch(c.process.Pid)
 	go c.reap()
 	return c, nil
 }
+
+// endHelpers is for a command that could not be started. A job that stays would otherwise collect their zombies.
+func (c *command) endHelpers() {
+	c.witness.dismiss()
+	c.dismissWatchdog()
+	for id := range c.helperIDs.Range {
+		pid, _ := id.(int)
+		_, _ = syscall.Wait4(pid, nil, 0, nil)
+	}
+}
+
+func (c *command) isHelper(pid int) bool {
+	_, ok := c.helperIDs.Load(pid)
+	return ok
+}
+
+// family is the command and all that it has started, parents first; none where there is no
+// /proc, or that of another PID namespace.
+func (c *command) family() []process { return descendants([]int{os.Getpid()}, c.others) }
 
 // reap waits for the command and for all that became our child since its parent has ended.
 func (c *command) reap() {
@@ -75,9 +96,12 @@ func (c *command) reap() {
 			c.status, ended = status, true
 			close(c.ended)
 		default:
-			if _, witness := c.witnessIDs.LoadAndDelete(pid); !witness && ended && status != 0 {
+			if _, helper := c.helperIDs.LoadAndDelete(pid); !helper && ended && status != 0 {
 				c.failedAt = time.Now()
 			}
+		}
+		if ended && c.watchdog != nil && !c.hasProcesses() {
+			c.dismissWatchdog()
 		}
 		if ended && len(c.others) > 0 && len(c.family()) == 0 {
 			return

@@ -2,6 +2,8 @@ package run
 
 import (
 	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,24 +15,72 @@ import (
 // 1 does not.
 func adopt() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 
-// family is the command and all that it has started, parents first; none where there is no
-// /proc, or that of another PID namespace.
-func (c *command) family() []process {
-	if self, err := os.Readlink("/proc/self"); err != nil || self != strconv.Itoa(os.Getpid()) {
+// hasOwnProc reports whether /proc is mounted, and is that of our PID namespace.
+func hasOwnProc() bool {
+	self, err := os.Readlink("/proc/self")
+	return err == nil && self == strconv.Itoa(os.Getpid())
+}
+
+// procEntries returns the names in /proc, which include the ids of all processes.
+func procEntries() []os.DirEntry {
+	if !hasOwnProc() {
 		return nil
 	}
-	children := map[int][]process{}
 	entries, _ := os.ReadDir("/proc")
-	for _, e := range entries {
-		if p, ok := readProcess(e.Name()); ok && !c.others[p.pid] {
+	return entries
+}
+
+// descendants returns the processes below the roots, parents first. It leaves out those in except, and does not look
+// below them unless they are roots.
+func descendants(roots []int, except map[int]bool) (all []process) {
+	children := map[int][]process{}
+	for _, e := range procEntries() {
+		if p, ok := readProcess(e.Name()); ok && !except[p.pid] {
 			children[p.parent] = append(children[p.parent], p)
 		}
 	}
-	all := children[os.Getpid()]
+	for _, root := range roots {
+		all = append(all, children[root]...)
+	}
 	for i := 0; i < len(all); i++ {
 		all = append(all, children[all[i].pid]...)
 	}
 	return all
+}
+
+// childrenOf returns the children of a process, also the dead ones. Unlike descendants, it costs no more on a machine with
+// many processes.
+//
+// Source: proc_tid_children(5)
+func childrenOf(pid int) (children []int) {
+	if !hasOwnProc() {
+		return nil
+	}
+	lists, _ := filepath.Glob("/proc/" + strconv.Itoa(pid) + "/task/*/children")
+	for _, list := range lists {
+		ids, _ := os.ReadFile(list) // The thread may have ended.
+		for id := range strings.FieldsSeq(string(ids)) {
+			if child, err := strconv.Atoi(id); err == nil {
+				children = append(children, child)
+			}
+		}
+	}
+	return children
+}
+
+// processesWith returns the processes that were started with a variable, which is given as NAME=value.
+func processesWith(variable string) (found []int) {
+	for _, e := range procEntries() {
+		pid, err := strconv.Atoi(e.Name())
+		if err != nil {
+			continue
+		}
+		environ, _ := os.ReadFile("/proc/" + e.Name() + "/environ") // It may have ended, or be another user's.
+		if slices.Contains(strings.Split(string(environ), "\x00"), variable) {
+			found = append(found, pid)
+		}
+	}
+	return found
 }
 
 // readProcess reads "pid (name) state parent ...", in which the name may have blanks and

@@ -5,4 +5,8 @@ package run
 // What the command leaves behind goes to process 1 here.
 func adopt() {}
 
-func (*command) family() []process { return nil }
+func descendants([]int, map[int]bool) []process { return nil }
+
+func childrenOf(int) []int { return nil }
+
+func processesWith(string) []int { return nil }

@@ -3,7 +3,8 @@
 // The command runs as if its caller had started it: it stays in the caller's process group
 // and session, with the same terminal, files and signals. holdfast waits beside it, renews
 // the lease, and holds the lock until the command and all that it has started are gone. If
-// the lease cannot be renewed it ends them before the lease ends.
+// the lease cannot be renewed it ends them before the lease ends, and if holdfast dies, a
+// watchdog process kills them.
 package run
 
 import (
@@ -22,6 +23,9 @@ import (
 )
 
 const minTTL = time.Second // a quarter of it is what a command gets to end in
+
+// WatchdogCommand is the hidden subcommand that [Watchdog] serves.
+const WatchdogCommand = "__watchdog"
 
 const usage = `usage: holdfast run [flags] NAME -- command [args...]
 
@@ -69,8 +73,9 @@ of the TTL (at most 5s) ahead of the lease's end, and KILL before the end. Elsew
 than on Linux only the command itself is ended and waited for. What runs as another
 user (sudo) or in a container of its own is out of reach.
 
-If holdfast itself is killed or stopped, the command runs on without the lock: then
-only storage that refuses an old HOLDFAST_TOKEN is safe.
+If holdfast dies, a watchdog process kills all of them, and the lease then expires.
+If holdfast is only stopped, they run on without the lock: then only storage that
+refuses an old HOLDFAST_TOKEN is safe.
 
 Exit codes:
   the command's own; 128+N if signal N ended it

@@ -17,3 +17,6 @@ func (o options) run() int {
 		"when its lease is lost. Run it on Linux, macOS, BSD or under WSL; "+
 		"a Go program can use guard.Do on any system, and holdfast demo works here too", o.verb())
 }
+
+// Watchdog is never started on this system.
+func Watchdog([]string) int { return cli.Usage }

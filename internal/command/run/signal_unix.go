@@ -12,6 +12,9 @@ import (
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
+// passedOn has the signals that holdfast passes on to the command.
+var passedOn = []os.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGUSR2}
+
 // catch receives the signals that are passed on. HUP and INT stay ignored if the caller ignores
 // them, here and in the command, as under nohup. Of others Go does not tell.
 func catch() chan os.Signal {
@@ -19,9 +22,7 @@ func catch() chan os.Signal {
 		signal.Ignore(syscall.SIGQUIT) // as that shell does: Go does not find out
 	}
 	signals := make(chan os.Signal, 16)
-	for _, s := range []os.Signal{
-		syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM, syscall.SIGUSR1, syscall.SIGUSR2,
-	} {
+	for _, s := range passedOn {
 		if !signal.Ignored(s) {
 			signal.Notify(signals, s)
 		}

@@ -90,7 +90,7 @@ func (s *supervisor) timeOut(commandEnded bool) time.Duration {
 func (c *command) living() string {
 	var names []string
 	for _, p := range c.family() {
-		if _, witness := c.witnessIDs.Load(p.pid); !p.dead && !witness {
+		if !p.dead && !c.isHelper(p.pid) {
 			names = append(names, fmt.Sprintf("%s (%d)", cli.Plain(p.name), p.pid))
 		}
 	}

@@ -56,7 +56,7 @@ func (c *command) newWitness(apart bool) *witness {
 		_, _ = alive.Close(), end.Close()
 		return nil
 	}
-	c.witnessIDs.Store(cat.Pid, nil)
+	c.helperIDs.Store(cat.Pid, nil)
 	_ = cat.Release() // It is reaped with the command, and needs no descriptor.
 	w := &witness{alive: alive, ended: make(chan struct{}), wait: hearsayWithin}
 	if apart { // A holdfast around this one goes first, and its signal ends this witness too.
