@@ -51,7 +51,7 @@ func descendants(roots []int, except map[int]bool) (all []process) {
 // childrenOf returns the children of a process, also the dead ones. Unlike descendants, it costs no more on a machine with
 // many processes.
 //
-// Source: proc_tid_children(5)
+// Source: https://man7.org/linux/man-pages/man5/proc_tid_children.5.html
 func childrenOf(pid int) (children []int) {
 	if !hasOwnProc() {
 		return nil
