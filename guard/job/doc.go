@@ -12,7 +12,7 @@
 //   - If the function fails or panics, that is recorded and the job goes on. See [Retry].
 //   - After downtime or a long run, the newest due time runs late and older ones are recorded as
 //     missed. See [CatchUp].
-//   - A run that has held up a due time for 2 minutes is reported as [guard.JobBlocked], every 5 minutes by
+//   - A run that has held up a due time for 2 minutes is reported as [guard.JobBlocked] every 5 minutes, by
 //     its runner and by each [RunDue] that finds it. Only [guard.MaxHold] ends it.
 //   - A changed schedule counts from when it enters the record. While replicas with both are up, each
 //     due time of either is run once. Afterwards the old one is recorded as [Replaced].

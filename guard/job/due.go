@@ -24,8 +24,9 @@ import (
 // A call with a new schedule that finds another replica's run in progress does not record that schedule, so its due
 // times during that run get no entry in the history, and only the newest of them can still run.
 //
-// Each call returns ErrNotSucceeded for such a failure until the next due time, unless [Repeat] or [RunNow] has succeeded
-// since, or the job is paused. [RequireSuccess] also gives that error for a due time that has not run.
+// Each call returns ErrNotSucceeded for such a failure until the next due time, unless [Status] shows the job as healthy.
+// It does so after a successful [RunNow] or [Repeat] of that due time, and during a pause. [RequireSuccess] also gives
+// that error for a due time that has not run.
 func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) (ran bool, err error) {
 	defer func() {
 		if !ran {
@@ -68,6 +69,8 @@ type dueCall struct {
 	ran     bool    // It has called the job's function.
 	runErr  error   // The latest attempt has returned this.
 	settled *record // Nothing is left to do in this record. It is nil until the call has seen one.
+
+	quietUntil time.Time // Until this local time it does not report an overdue job again.
 }
 
 // serveTarget checks the job until the due times up to the target are dealt with.
@@ -82,6 +85,7 @@ func (c *dueCall) serveTarget(ctx context.Context) error {
 		if res.ran {
 			c.ran, c.runErr = true, res.runErr
 		}
+		c.reportOverdueRunner(ctx, res)
 		f := c.dueFactsOf(ctx, res)
 		var next dueStep
 		next, pause = c.decideDue(f, past)
@@ -92,13 +96,7 @@ func (c *dueCall) serveTarget(ctx context.Context) error {
 			return c.unlessMadeGood(c.runErr, res.record, c.target)
 		case dueIsOvertaken:
 			return c.unlessMadeGood(c.runErr, res.record, c.target)
-		case dueIsLeftToRunner:
-			// The runner reports this too, but cron holds back the output of a process until it ends.
-			if reached(c.overdueAt(res.record), f.now) {
-				c.reportOverdue(ctx, res.record)
-			}
-			return c.runErr
-		case dueKeepsRunError:
+		case dueIsLeftToRunner, dueKeepsRunError:
 			return c.runErr
 		case dueFails, dueTimesOut:
 			return joined(c.runErr, res.err)
@@ -111,6 +109,18 @@ func (c *dueCall) serveTarget(ctx context.Context) error {
 		case dueSleeps, dueAwaitsRun, duePolls:
 			past = past.after(next, pause, f)
 		}
+	}
+}
+
+// reportOverdueRunner reports another caller's run that has made the job overdue. Its runner does so too, but cron holds
+// back the output of a process until that ends.
+func (c *dueCall) reportOverdueRunner(ctx context.Context, res result) {
+	if !res.isHeldByRun() || time.Now().Before(c.quietUntil) {
+		return
+	}
+	if reached(c.overdueAt(res.record), c.clock.now()) {
+		c.reportOverdue(ctx, res.record)
+		c.quietUntil = time.Now().Add(idleCheck)
 	}
 }
 

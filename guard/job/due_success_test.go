@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/retry"
 )
@@ -47,6 +48,11 @@ func TestAFailedDueTimeStaysAFailureForEachCaller(t *testing.T) {
 		"its repeat has failed": func(t *testing.T, f *fleet) {
 			f.failOnce()
 			require.Error(t, job.Repeat(t.Context(), f.member().name, time.Time{}, fail))
+		},
+		"it was only paused for a while": func(t *testing.T, f *fleet) {
+			f.failOnce()
+			require.NoError(t, job.Pause(t.Context(), f.member().name))
+			require.NoError(t, job.Resume(t.Context(), f.member().name))
 		},
 		"it has failed under the schedule before": func(t *testing.T, f *fleet) {
 			f.at("1h2m")
@@ -90,6 +96,11 @@ func TestRunDueReturnsNilForAJobThatNeedsNoAttention(t *testing.T) {
 		"it was paused after its failure": func(t *testing.T, f *fleet) {
 			f.failOnce()
 			require.NoError(t, job.Pause(t.Context(), f.member().name))
+		},
+		"it is new, and OncePer has failed under its name": func(t *testing.T, f *fleet) {
+			f.at("1h2m")
+			_, err := guard.OncePer(t.Context(), f.member().name, time.Hour, func(context.Context) error { return io.EOF })
+			require.ErrorIs(t, err, io.EOF)
 		},
 		"only an extra run has failed": func(t *testing.T, f *fleet) {
 			f.run(hourly, succeed)

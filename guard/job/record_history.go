@@ -67,10 +67,14 @@ func (r record) outcomeOf(c calendar, due time.Time) *runs.Run {
 	return entry
 }
 
-// hasFailed reports whether the last attempt for a due time of c has failed or was interrupted.
+// hasFailed reports whether the last attempt for a due time of c has failed or was interrupted. A run of OncePer is no
+// such attempt, since an operator can neither repeat it nor pause the job during its cool-down.
 func (r record) hasFailed(c calendar, due time.Time) bool {
 	entry := r.outcomeOf(c, due)
-	return entry != nil && (entry.State == runs.Failed || entry.State == runs.Dead)
+	if entry == nil || !entry.Scheduled() {
+		return false
+	}
+	return entry.State == runs.Failed || entry.State == runs.Dead
 }
 
 // standIn returns the newest entry of any schedule, or of OncePer, if it is closer to the due time

@@ -62,6 +62,20 @@ func TestEachRunDueReportsARunThatHasMadeTheJobOverdue(t *testing.T) {
 	})
 }
 
+func TestARunDueThatWaitsForAnOverdueRunReportsItEveryFiveMinutes(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		locks, err := guard.New(f.store) // Its own reports are not counted.
+		require.NoError(t, err)
+		f.run(hourly, succeed).stop()
+		go func() { assert.NoError(t, job.RunNow(t.Context(), locks.Name("report"), takes(70*time.Minute))) }()
+		f.at("1h")
+		ran, err := f.runDue(hourly, succeed)
+		require.NoError(t, err)
+		assert.True(t, ran)
+		assert.Len(t, f.reported(guard.JobBlocked), 2)
+	})
+}
+
 func TestALongRunThatHoldsUpNothingForLongIsNotReported(t *testing.T) {
 	for name, play := range map[string]func(*testing.T, *fleet){
 		"it ends soon after the next due time": func(_ *testing.T, f *fleet) {

@@ -33,8 +33,7 @@ const maxCron = 1000
 func Cron(expr string, zone *time.Location) (Schedule, error) {
 	s, err := parseCron(expr, zone)
 	if c, ok := s.(crontab); ok && c.differsOnLinux() {
-		return nil, invalid("cron %s runs on other days on Linux than in Kubernetes, since they combine its day fields differently; "+
-			"for the days of Kubernetes, write %q", advice.Quote(expr), c.portable())
+		return nil, invalid("cron %s has two meanings: %s", advice.Quote(expr), c.meanings())
 	}
 	return s, err
 }

@@ -1,6 +1,7 @@
 package job
 
 import (
+	"fmt"
 	"strings"
 	"time"
 )
@@ -22,9 +23,20 @@ func (c crontab) differsOnLinux() bool {
 		return false
 	}
 	fields := strings.Fields(c.text)
-	needsBothDays := (c.spec.Dom|c.spec.Dow)&starBit != 0
 	linuxNeedsBothDays := strings.ContainsAny(fields[dayOfMonth][:1]+fields[dayOfWeek][:1], "*?")
-	return needsBothDays != linuxNeedsBothDays && !c.listsAllDays()
+	return c.needsBothDays() != linuxNeedsBothDays && !c.listsAllDays()
+}
+
+func (c crontab) needsBothDays() bool { return (c.spec.Dom|c.spec.Dow)&starBit != 0 }
+
+// meanings says how the two readings of a line differ, and how to get each.
+func (c crontab) meanings() string {
+	if c.needsBothDays() {
+		return fmt.Sprintf("for that of Linux, where one day field is enough, write * for both; "+
+			"for that of Kubernetes, where both must match, write %q", c.portable())
+	}
+	return fmt.Sprintf("for that of Linux, where both day fields must match, keep one and check the other in the job; "+
+		"for that of Kubernetes, where one is enough, write %q", c.portable())
 }
 
 // listsAllDays reports whether each day field matches every day of the line's months, so that it does not matter how
