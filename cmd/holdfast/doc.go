@@ -71,11 +71,14 @@
 // # The watchdog
 //
 // A second process of the same program, which ps shows as lock-watchdog, runs beside the child. If holdfast dies, it
-// kills the child and its descendants without a TERM first. It finds them by their parents, and by a variable
-// HOLDFAST_RUN_* in their environment. The first process of a container needs no watchdog, and starts none. The child
-// or some of its descendants run on without the lock in these cases:
+// kills the child and its descendants without a TERM first. It finds them by their parents, and orphans also by a variable
+// HOLDFAST_RUN_* in their environment. A service that gets a copy of that variable from a manager such as pm2 is spared,
+// unless the manager also adopts orphans, as process 1 does. The first process of a container needs no watchdog, and
+// starts none.
 //
-//   - holdfast is stopped and does not die, or the watchdog is killed too.
+// The child or some of its descendants run on without the lock in these cases:
+//
+//   - holdfast is stopped and does not die, or the watchdog is killed too, as by a killall with the program's path.
 //   - A process lacks that variable, and has lost its parent in the last half second or together with holdfast.
 //   - A process keeps changing its id, by forking and exiting every few milliseconds.
 //   - Linux has no /proc, so that the watchdog cannot be started. holdfast then prints a warning.

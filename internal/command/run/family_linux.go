@@ -68,19 +68,28 @@ func childrenOf(pid int) (children []int) {
 	return children
 }
 
-// processesWith returns the processes that were started with a variable, which is given as NAME=value.
-func processesWith(variable string) (found []int) {
+// childrenWith returns those children of the parents that were started with a variable, which is given as NAME=value.
+func childrenWith(variable string, parents ...int) (found []int) {
 	for _, e := range procEntries() {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil {
+		p, ok := readProcess(e.Name())
+		if !ok || !slices.Contains(parents, p.parent) {
 			continue
 		}
 		environ, _ := os.ReadFile("/proc/" + e.Name() + "/environ") // It may have ended, or be another user's.
 		if slices.Contains(strings.Split(string(environ), "\x00"), variable) {
-			found = append(found, pid)
+			found = append(found, p.pid)
 		}
 	}
 	return found
+}
+
+// setName sets the name of this process, which top shows.
+func setName(name string) { _ = os.WriteFile("/proc/self/comm", []byte(name), 0) }
+
+// nameOf returns the name of a process, or "" if it has ended.
+func nameOf(pid int) string {
+	p, _ := readProcess(strconv.Itoa(pid))
+	return p.name
 }
 
 // readProcess reads "pid (name) state parent ...", in which the name may have blanks and

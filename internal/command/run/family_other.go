@@ -9,4 +9,8 @@ func descendants([]int, map[int]bool) []process { return nil }
 
 func childrenOf(int) []int { return nil }
 
-func processesWith(string) []int { return nil }
+func childrenWith(string, ...int) []int { return nil }
+
+func setName(string) {}
+
+func nameOf(int) string { return "" }

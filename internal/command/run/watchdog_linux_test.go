@@ -2,6 +2,7 @@ package run_test
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -27,12 +28,17 @@ func procFile(pid int, name string) string {
 }
 
 // watchdogOf returns the watchdog among the children of holdfast.
-func watchdogOf(t *testing.T, p *clitest.Process) int {
+func watchdogOf(t *testing.T, holdfast int) (watchdog int) {
 	t.Helper()
-	children := childrenOf(t, p.Process.Pid)
-	i := slices.IndexFunc(children, func(pid int) bool { return strings.HasPrefix(procFile(pid, "cmdline"), "lock-watchdog\x00") })
-	require.GreaterOrEqual(t, i, 0, "holdfast has no watchdog")
-	return children[i]
+	require.Eventually(t, func() bool { // A process has no command line in the middle of its exec.
+		for _, watchdog = range childrenOf(t, holdfast) {
+			if strings.HasPrefix(procFile(watchdog, "cmdline"), "lock-watchdog\x00") {
+				return true
+			}
+		}
+		return false
+	}, soon, tick, "holdfast has no watchdog")
+	return watchdog
 }
 
 // awaitHandle returns once the watchdog has opened a handle of the process.
@@ -70,7 +76,7 @@ func TestTheCommandDiesWithHoldfast(t *testing.T) {
 				p.Env = append(p.Env, "SELF="+p.Path, "STORE="+redistest.Shared(t).Addr())
 				p.Start()
 				require.Equal(t, "up", l.Next())
-				watchdog := watchdogOf(t, p)
+				watchdog := watchdogOf(t, p.Process.Pid)
 				require.NoError(t, syscall.Kill(sign*p.Process.Pid, syscall.SIGKILL))
 				l.Over()
 				assert.Eventually(t, func() bool { return isGone(watchdog) }, soon, tick)
@@ -86,13 +92,15 @@ func TestProcessesWithoutTheEnvironmentDieWithHoldfast(t *testing.T) {
 	for name, script := range map[string]string{"the command": "exec " + bare, "a daemon": "setsid " + bare + " &"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := clitest.Listen(t)
-			p := begin(t, "once", redistest.Unique(t), l.Shell(script), "--every=1d")
-			pid := l.Next()
-			awaitHandle(t, watchdogOf(t, p), pid)
-			p.Signal(syscall.SIGKILL)
-			l.Over()
-			p.End()
+			for range 5 { // In some runs the system sends HUP to the shell as soon as the watchdog has stopped it.
+				l := clitest.Listen(t)
+				p := begin(t, "once", redistest.Unique(t), l.Shell(script), "--every=1d")
+				pid := l.Next()
+				awaitHandle(t, watchdogOf(t, p.Process.Pid), pid)
+				p.Signal(syscall.SIGKILL)
+				l.Over()
+				p.End()
+			}
 		})
 	}
 }
@@ -103,7 +111,7 @@ func TestTheCommandDiesWithHoldfastAfterATermToEveryProcess(t *testing.T) {
 	l := clitest.Listen(t)
 	p := begin(t, "job", redistest.Unique(t), l.Shell("trap '' TERM; echo $$ >&9; exec sleep 1000"), "--now")
 	pid := l.Next()
-	awaitHandle(t, watchdogOf(t, p), pid)
+	awaitHandle(t, watchdogOf(t, p.Process.Pid), pid)
 	for _, pid := range append(childrenOf(t, p.Process.Pid), p.Process.Pid) {
 		_ = syscall.Kill(pid, syscall.SIGTERM) // holdfast dismisses one witness once the other has ended.
 	}
@@ -123,7 +131,7 @@ func TestTheWatchdogSparesWhatIsNotOfItsRun(t *testing.T) {
 	p.Path, p.Args = "/bin/sh", append([]string{"sh", "-c", `sleep 1000 >&- 2>&- & echo $! >"$0"; exec "$@"`, earlierChild}, p.Args...)
 	p.Start()
 	daemon := l.Next()
-	watchdog := watchdogOf(t, p)
+	watchdog := watchdogOf(t, p.Process.Pid)
 	awaitHandle(t, watchdog, daemon)
 	p.Signal(syscall.SIGKILL)
 	l.Over()
@@ -140,6 +148,48 @@ func TestTheWatchdogSparesWhatIsNotOfItsRun(t *testing.T) {
 	assert.Equal(t, 143, reader.End())
 }
 
+// pm2 and at start a program with the environment of the client that has asked for it. Here the test is that manager.
+func TestTheWatchdogSparesAServiceWithACopyOfTheEnvironment(t *testing.T) {
+	t.Parallel()
+	l := clitest.Listen(t)
+	p := begin(t, "run", redistest.Unique(t), l.Shell(`env | grep ^HOLDFAST_RUN_ >&9; exec sleep 1000`))
+	service := exec.Command("sleep", "1000")
+	service.Env = []string{l.Next()}
+	require.NoError(t, service.Start())
+	watchdog := watchdogOf(t, p.Process.Pid)
+	p.Signal(syscall.SIGKILL)
+	l.Over()
+	require.Eventually(t, func() bool { return isGone(watchdog) }, soon, tick)
+
+	require.NoError(t, service.Process.Signal(syscall.SIGTERM))
+	require.Error(t, service.Wait())
+	assert.Equal(t, 143, clitest.Code(service.ProcessState))
+}
+
+// Only the inner watchdog knows the daemon once both holdfasts are dead. The outer one used to kill it at its work.
+func TestTheWatchdogLeavesThatOfAnInnerHoldfastToFinish(t *testing.T) {
+	t.Parallel()
+	l := clitest.Listen(t)
+	const daemon = `(setsid env -i PATH="$PATH" sh -c "echo \$\$ >&9; exec sleep 1000" &); sleep 1000`
+	p := clitest.Prepare(t, clitest.On(redistest.Shared(t), redistest.Unique(t), l.Shell(
+		`echo $$ >&9; exec "$SELF" run --store "$STORE" "$HOLDFAST_NAME/inner" -- sh -c '`+daemon+`'`))...)
+	p.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	p.Env = append(p.Env, "SELF="+p.Path, "STORE="+redistest.Shared(t).Addr())
+	p.Start()
+	innerHoldfast, err := strconv.Atoi(l.Next())
+	require.NoError(t, err)
+	pid := l.Next()
+	outer, inner := watchdogOf(t, p.Process.Pid), watchdogOf(t, innerHoldfast)
+	awaitHandle(t, inner, pid)
+
+	require.NoError(t, syscall.Kill(inner, syscall.SIGSTOP)) // The outer one then comes first.
+	require.NoError(t, syscall.Kill(-p.Process.Pid, syscall.SIGKILL))
+	require.Eventually(t, func() bool { return isGone(outer) }, soon, tick)
+	require.False(t, isGone(inner))
+	require.NoError(t, syscall.Kill(inner, syscall.SIGCONT))
+	l.Over()
+}
+
 func TestNoProcessIsLeftAfterANormalEnd(t *testing.T) {
 	t.Parallel()
 	for name, script := range map[string]string{
@@ -154,7 +204,7 @@ func TestNoProcessIsLeftAfterANormalEnd(t *testing.T) {
 			require.NoError(t, err)
 			p.Start()
 			require.Equal(t, "up", l.Next())
-			children := append(childrenOf(t, p.Process.Pid), watchdogOf(t, p))
+			children := append(childrenOf(t, p.Process.Pid), watchdogOf(t, p.Process.Pid))
 			_, err = input.Write([]byte("go\n"))
 			require.NoError(t, err)
 			require.Zero(t, p.End())

@@ -28,6 +28,7 @@ const adoptionPoll = 500 * time.Millisecond
 // the second a daemon that overwrites its environment.
 func Watchdog(args []string) int {
 	signal.Ignore(passedOn...) // systemd sends TERM to every process, and holdfast may be killed during the clean-up.
+	setName(watchdogName)
 	w, err := parseWatch(args)
 	if err != nil {
 		return cli.Fail(os.Stderr, cli.Usage, "%s is for holdfast's own use: %v", WatchdogCommand, err)
@@ -38,8 +39,9 @@ func Watchdog(args []string) int {
 		w.add(command)
 		w.followUntilEOF(os.Stdin)
 	}
+	w.dropEnded()
 	killTrees(slices.Collect(maps.Keys(w.children)))
-	killMarked(w.marker)
+	w.killMarkedOrphans()
 	return cli.OK
 }
 
@@ -76,7 +78,6 @@ func (w *watch) followUntilEOF(input io.Reader) {
 	for poll := time.Tick(adoptionPoll); ; {
 		select {
 		case <-ended:
-			w.dropEnded()
 			return
 		case <-poll:
 			w.dropEnded()
@@ -110,12 +111,16 @@ func (w *watch) dropEnded() {
 	}
 }
 
-// killMarked kills the processes that have the marker, until two searches in a row find no new one. A single search
-// misses a process that is just being forked, or is in the middle of an exec.
-func killMarked(marker string) {
+// killMarkedOrphans kills the trees of the orphans that have the marker, until two searches in a row find no new one. A
+// single search misses a process that is just being forked, or is in the middle of an exec.
+//
+// The orphans of the command go to the same parent as the watchdog. The marker alone proves nothing, since a service
+// manager such as pm2 copies the environment of its client to the services that it starts.
+func (w *watch) killMarkedOrphans() {
 	killed := map[int]bool{}
 	for quiet := 0; quiet < 2; time.Sleep(killAgain) {
-		found := slices.DeleteFunc(processesWith(marker), func(pid int) bool { return killed[pid] })
+		found := childrenWith(w.marker, w.holdfast, os.Getppid())
+		found = slices.DeleteFunc(found, func(pid int) bool { return killed[pid] })
 		if len(found) == 0 {
 			quiet++
 			continue
@@ -128,28 +133,40 @@ func killMarked(marker string) {
 	}
 }
 
-// killTrees kills the roots and their descendants. It first stops them all, since a dead process no longer leads to its
-// children, and a shell would go on to the next step of its script.
+// killTrees kills the roots and their descendants. It first stops them all, so that none starts another process.
+//
+// Even the roots are stopped only after their descendants are listed. The system sends HUP to a stopped process whose
+// group has just lost holdfast, and a shell that dies of it no longer leads to its children.
 func killTrees(roots []int) {
 	known := map[int]bool{}
-	var stopped []int
-	stop := func(pid int) {
-		known[pid] = true
-		if syscall.Kill(pid, syscall.SIGSTOP) == nil { // The process of another user is out of reach.
-			stopped = append(stopped, pid)
-		}
-	}
 	for _, pid := range roots {
-		stop(pid)
+		known[pid] = true
 	}
-	for before := -1; len(stopped) > before; {
-		before = len(stopped)
+	newDescendants := func() (found []int) {
 		for _, p := range descendants(slices.Collect(maps.Keys(known)), known) {
-			stop(p.pid)
+			known[p.pid], found = true, append(found, p.pid)
 		}
+		return found
+	}
+	var stopped []int
+	for more := stopEach(slices.Concat(roots, newDescendants())); len(more) > 0; more = stopEach(newDescendants()) {
+		stopped = append(stopped, more...)
 	}
 	// Children come first, because the system continues a stopped process group that loses its parent.
 	for _, pid := range slices.Backward(stopped) {
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 	}
+}
+
+// stopEach returns the processes that it has stopped. Those of another user are out of reach.
+func stopEach(pids []int) (stopped []int) {
+	for _, pid := range pids {
+		if nameOf(pid) == watchdogName { // That of an inner holdfast ends by itself, and may have stopped a process by now.
+			continue
+		}
+		if syscall.Kill(pid, syscall.SIGSTOP) == nil {
+			stopped = append(stopped, pid)
+		}
+	}
+	return stopped
 }

@@ -24,6 +24,9 @@ type watchdog struct {
 	alive *os.File // It is the end of a pipe, which the system closes when holdfast dies.
 }
 
+// watchdogName is what ps and top show.
+const watchdogName = "lock-watchdog"
+
 // runMarker returns the variable by which the watchdog recognizes the processes of one run, wherever they have moved.
 // The id is part of its name, so that a holdfast inside another keeps the outer one's variable.
 func runMarker(runID string) string { return "HOLDFAST_RUN_" + runID + "=1" }
@@ -60,7 +63,7 @@ func newWatchdog(spared map[int]bool) (*watchdog, error) {
 	defer stdin.Close()
 	cmd.Stdin = stdin
 	// With a name and a session of its own, it survives "pkill -9 -f holdfast" and a KILL to our process group.
-	cmd.Args[0], cmd.SysProcAttr = "lock-watchdog", &syscall.SysProcAttr{Setsid: true}
+	cmd.Args[0], cmd.SysProcAttr = watchdogName, &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		_ = alive.Close()
 		return nil, err
