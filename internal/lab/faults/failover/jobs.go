@@ -2,6 +2,7 @@ package failover
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -51,6 +52,16 @@ func (w *workload) due(ctx context.Context, n guard.Name) (bool, error) {
 		w.history.saw(fact{DoubledJob, n.String()}, w.work(ctx))
 		return nil
 	}, job.AtMostOnce(), job.CatchUp(time.Hour))
+}
+
+// dueAgain audits a name of RunDue. A run whose outcome the outage kept from being recorded stays dead, which also proves
+// that it does not run again.
+func (w *workload) dueAgain(ctx context.Context, n guard.Name) (bool, error) {
+	ran, err := w.due(ctx, n)
+	if errors.Is(err, job.ErrNotSucceeded) {
+		return ran, nil
+	}
+	return ran, err
 }
 
 func (w *workload) schedule(ctx context.Context, n guard.Name) {

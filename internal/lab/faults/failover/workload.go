@@ -64,9 +64,10 @@ func startWorkload(t testing.TB, d *deployment, s Scenario, h *history) *workloa
 		running.Go(func() { w.contend(ctx, g.Name(inShard(0, "renewed")), 1, tenure(i), "renewed") })
 		running.Go(func() { w.contend(ctx, g.With(guard.AtMost(2)).Name(inShard(0, "permit")), 2, tenure(i), "permit") })
 		running.Go(func() { w.schedule(ctx, g.Name(inShard(0, "schedule"))) })
-		for activity, c := range map[string]call{"lease": w.lease, "due": w.due, "remember": w.remember} {
+		for activity, c := range map[string]call{"lease": w.lease, "remember": w.remember} {
 			running.Go(func() { w.walk(ctx, g, activity, activity, c, c) })
 		}
+		running.Go(func() { w.walk(ctx, g, "due", "due", w.due, w.dueAgain) })
 		running.Go(func() { w.walk(ctx, g, "once", "once", w.once, w.onceAgain) })
 		running.Go(func() { w.walk(ctx, g, "save", fmt.Sprint("save", i), w.save, w.load) })
 	}
