@@ -28,7 +28,13 @@ type oneAddress struct {
 func startOneAddress(t *testing.T) oneAddress {
 	t.Helper()
 	former := redistest.Start(t)
-	return oneAddress{redistest.NewProxy(t, former.Addr()), former, redistest.Replica(t, former)}
+	next := redistest.Replica(t, former)
+	// A replica's link is up before the primary streams to it, which begins with an acknowledgement up to a second later.
+	admin, replica := former.Client(t), next.Client(t)
+	require.NoError(t, admin.Set(t.Context(), "streamed", "", 0).Err())
+	eventually(t, "the stream to the replica", func() bool { return replica.Exists(t.Context(), "streamed").Val() == 1 })
+	require.NoError(t, admin.Del(t.Context(), "streamed").Err())
+	return oneAddress{redistest.NewProxy(t, former.Addr()), former, next}
 }
 
 // idleClient returns a client with that many idle connections.
