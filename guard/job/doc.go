@@ -13,7 +13,7 @@
 //   - After downtime or a long run, the newest due time runs late and older ones are recorded as
 //     missed. See [CatchUp].
 //   - A run that has held up a due time for 2 minutes is reported as [guard.JobBlocked] every 5 minutes, by
-//     its runner and by each [RunDue] that finds it. Only [guard.MaxHold] ends it.
+//     its runner and by each [RunDue] that finds it. The run goes on, unless [guard.MaxHold] limits it.
 //   - A changed schedule counts from when it enters the record. While replicas with both are up, each
 //     due time of either is run once. Afterwards the old one is recorded as [Replaced].
 //   - An operator can [Pause] and [Resume] a job, and [Repeat] a due time.
@@ -47,7 +47,7 @@
 // Any number of jobs can run at once, but [Run] limits how many check at once whether they are due. A Guard starts with
 // 16 checks, and allows up to 512 while its reads come back quickly. So a slow store gets no more requests than a quick
 // one, as long as it serves about 50 a second for each replica. Guards share no limit, so a slow store does not delay the
-// jobs of another. The price is that its own jobs wait:
+// jobs of another Guard. Within one Guard, jobs may have to wait:
 //
 //   - On a store that keeps up, 500 jobs have begun after 11 round trips, where one job needs 4.
 //   - If most reads take 400 ms longer than the quickest, the Guard goes back to 16 at once, even if a bad link is the cause.

@@ -24,9 +24,9 @@ import (
 // A call with a new schedule that finds another replica's run in progress does not record that schedule, so its due
 // times during that run get no entry in the history, and only the newest of them can still run.
 //
-// Each call returns ErrNotSucceeded for such a failure until the next due time, unless [Status] shows the job as healthy.
-// It does so after a successful [RunNow] or [Repeat] of that due time, and during a pause. [RequireSuccess] also gives
-// that error for a due time that has not run.
+// After a due time has failed for good, each call until the next one returns ErrNotSucceeded, unless [Status] shows the job
+// as healthy. The job is healthy after a successful [RunNow] or a successful [Repeat] of that due time, and during a pause.
+// [RequireSuccess] also gives that error for a due time that has not run.
 func RunDue(ctx context.Context, n guard.Name, s Schedule, fn func(ctx context.Context, due time.Time) error, opts ...Option) (ran bool, err error) {
 	defer func() {
 		if !ran {

@@ -62,7 +62,8 @@ func start(path string, args []string) (*command, error) {
 	return c, nil
 }
 
-// endHelpers is for a command that could not be started. A job that stays would otherwise collect their zombies.
+// endHelpers ends and reaps the witnesses and the watchdog of a command that could not be started. Otherwise
+// "holdfast job" would collect zombies with each due time.
 func (c *command) endHelpers() {
 	c.witness.dismiss()
 	c.dismissWatchdog()

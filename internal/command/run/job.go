@@ -28,7 +28,7 @@ pauses the job.
 Flags:
   --cron EXPR      five crontab fields, @daily or '@every 90s' (always in UTC)
   --tz ZONE        the zone of EXPR; default UTC, whatever the machine's zone is. --once
-                   needs it if EXPR means other times in that zone than in UTC.
+                   needs --tz if EXPR means other times in the machine's zone.
                    If replicas differ in EXPR or ZONE, both schedules are run.
   --once           run what is due and exit, for a crontab line or a timer. It waits
                    for a pending retry, and for another runner's sign of life. A new job

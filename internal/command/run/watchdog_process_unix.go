@@ -149,8 +149,10 @@ func killTrees(roots []int) {
 		return found
 	}
 	var stopped []int
-	for more := stopEach(slices.Concat(roots, newDescendants())); len(more) > 0; more = stopEach(newDescendants()) {
+	more := stopEach(slices.Concat(roots, newDescendants()))
+	for len(more) > 0 {
 		stopped = append(stopped, more...)
+		more = stopEach(newDescendants())
 	}
 	// Children come first, because the system continues a stopped process group that loses its parent.
 	for _, pid := range slices.Backward(stopped) {
