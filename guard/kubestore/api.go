@@ -21,6 +21,12 @@ import (
 const (
 	maxResponse   = 64 << 20
 	maxRetryAfter = time.Minute
+
+	// maxLockPause replaces maxRetryAfter for the requests that locks need. A server that has been busy asks for up
+	// to 32 s, even if it has room again, and all leases of the process would end meanwhile.
+	//
+	// Source: maxRetryAfter, https://github.com/kubernetes/apiserver/blob/master/pkg/util/flowcontrol/dropped_requests_tracker.go
+	maxLockPause = 2 * time.Second
 )
 
 // api sends requests to the API server.
@@ -149,9 +155,19 @@ func (a *api) open(ctx context.Context, method, path string, body []byte) (io.Re
 		if status.code != http.StatusTooManyRequests {
 			return nil, at, a.explain(k, target, status)
 		}
-		seconds, _ := strconv.ParseInt(res.Header.Get("Retry-After"), 10, 32)
-		k.notBefore.Store(new(time.Now().Add(min(time.Duration(max(seconds, 1))*time.Second, maxRetryAfter))))
+		k.notBefore.Store(new(time.Now().Add(a.pauseOf(k, res.Header))))
 	}
+}
+
+// pauseOf returns how long a kind of request pauses after a 429 with that header.
+func (a *api) pauseOf(k *kind, header http.Header) time.Duration {
+	seconds, _ := strconv.ParseInt(header.Get("Retry-After"), 10, 32)
+	asked := time.Duration(max(seconds, 1)) * time.Second
+	switch k {
+	case &a.gets, &a.creates, &a.updates:
+		return min(asked, maxLockPause)
+	}
+	return min(asked, maxRetryAfter)
 }
 
 // awaitTurn fails at once if ctx would end first, so that the caller learns the reason.

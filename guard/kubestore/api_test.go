@@ -1,9 +1,12 @@
 package kubestore_test
 
 import (
+	"context"
 	"errors"
 	"net/http"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -27,7 +30,9 @@ func TestNewRefusesBadArguments(t *testing.T) {
 }
 
 func TestThrottledRequestIsRepeatedAfterRetryAfter(t *testing.T) {
-	for header, want := range map[string]time.Duration{"3": 3 * time.Second, "": time.Second, "-1": time.Second} {
+	for header, want := range map[string]time.Duration{
+		"1": time.Second, "2": 2 * time.Second, "32": 2 * time.Second, "": time.Second, "-1": time.Second,
+	} {
 		withMock(t, func(m *mock) {
 			puts, start := 0, time.Now()
 			m.intercept = func(w http.ResponseWriter, r *http.Request) bool {
@@ -41,6 +46,33 @@ func TestThrottledRequestIsRepeatedAfterRetryAfter(t *testing.T) {
 			l := m.acquire(m.store(), "a")
 			assert.Equal(m, want, time.Since(start))
 			assert.Equal(m, guard.Until(start, l.TTL), l.Until)
+		})
+	}
+}
+
+// The pause after one 429 used to outlast the lease.
+func TestOneThrottledRequestCostsNoLock(t *testing.T) {
+	for _, method := range []string{http.MethodGet, http.MethodPut} {
+		withMock(t, func(m *mock) {
+			var throttlesNext atomic.Bool
+			m.intercept = func(w http.ResponseWriter, r *http.Request) bool {
+				if r.Method != method || !throttlesNext.Swap(false) {
+					return false
+				}
+				w.Header().Set("Retry-After", "32")
+				return answer(w, http.StatusTooManyRequests, "slow down")
+			}
+			locks, err := guard.New(m.store(), guard.TTL(15*time.Second))
+			require.NoError(m, err)
+			lock, err := guard.Acquire(m.Context(), locks.Name("controller"))
+			require.NoError(m, err)
+			synctest.Wait() // A sweep follows.
+
+			throttlesNext.Store(true)
+			time.Sleep(time.Minute)
+			assert.False(m, throttlesNext.Load(), "no %s was throttled", method)
+			assert.NoError(m, context.Cause(lock.Context()), method)
+			assert.NoError(m, lock.Release(), method)
 		})
 	}
 }

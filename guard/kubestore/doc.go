@@ -31,8 +31,10 @@
 // an outage for two minutes. Reading, creating, updating and listing count separately, but not by Lease.
 //
 // A full ResourceQuota is an outage for new names only. The store then deletes idle Leases, every 10 s at
-// most. After a 429 it pauses that kind of request as Retry-After says, for up to a minute, so throttled
-// lists and watches do not delay renewals.
+// most.
+//
+// After a 429 the store pauses that kind of request as Retry-After says. Reads, creations and updates, which
+// locks need, pause for 2 s at most. Lists, watches and deletions pause for up to a minute.
 //
 // # Dead connections
 //
