@@ -34,6 +34,11 @@
 // take more than 3 s, the store tries another every 3 s, in case they lead to a machine that is off. After one
 // has run out of time, it tries one with a limit of three minutes, in case all are that slow.
 //
+// By default the server blocks a host after 100 broken handshakes in a row (max_connect_errors). So after a TLS error,
+// also one of a connector, logins pause for 0.5 s, and calls that need a connection get that error meanwhile. The pause
+// doubles up to two minutes, until a login succeeds. A store then breaks off 37 handshakes in an hour, besides those
+// that were under way at the start.
+//
 // # Many processes on one name
 //
 // The writes to a name take turns, so waiters avoid them. A waiter writes to join the queue, and after that only when
@@ -81,9 +86,9 @@
 // store that has worked stay an outage.
 //
 // With TLS 1.3 the driver reports a rejected client certificate only as "invalid connection", and logs the
-// reason. A store that has never worked then connects to the DSN's TCP address. The error is permanent if a
-// server or proxy greets it twice and still closes three logins. With [OpenConnector] or a custom network
-// it stays an outage.
+// reason. The store then connects to the DSN's TCP address. It counts that as a TLS error if a server or proxy
+// greets it twice and still closes three logins. With [OpenConnector] or a custom network it cannot tell that from
+// a proxy without backends, so the error stays an outage and logins do not pause.
 //
 // # Format
 //

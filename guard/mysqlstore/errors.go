@@ -24,7 +24,7 @@ var (
 	refused    = regexp.MustCompile(`^Error (1044|1045|1046|1049|1130|1193|1231|1698|1820|1862|3118|3159|4151)\b`)                // login, database or parameter
 	full       = regexp.MustCompile(`^Error (1040|1203|1226)\b`)                                                                  // too many connections
 	mistyped   = regexp.MustCompile(`^Error (1064|1115|1229|1232|1238|1253|1273|1298)\b|^unknown collation|^this user requires `) // a parameter of the DSN
-	untrusted  = regexp.MustCompile(`x509: |does not support TLS|remote error: tls: .*certificate`)
+	untrusted  = regexp.MustCompile(`x509: |does not support TLS|remote error: tls: (.*certificate|handshake failure)|tls: .*protocol version`)
 	noTLS      = regexp.MustCompile(`^TLS requested but server does not support TLS$`)
 	hungUp     = regexp.MustCompile(`^(invalid|bad) connection$|^write tcp .*(broken pipe|connection reset by peer)$`)
 )
@@ -38,6 +38,17 @@ var (
 type unsentError struct{ error }
 
 func (e unsentError) Unwrap() error { return e.error }
+
+// connectorError is a TLS error of the user's connector. The driver adds no text of its own to those of
+// crypto/tls, so it may be about another service, whose certificate says nothing about the database.
+type connectorError struct{ error }
+
+func (e connectorError) Unwrap() error { return e.error }
+
+// failedHandshake reports whether the client or the server has rejected the other's certificate or TLS settings.
+func failedHandshake(err error) bool {
+	return matches(untrusted, err) || errors.Is(err, errCertificate)
+}
 
 // matches also examines the errors that err wraps, since a connector may add a text of its own.
 func matches(text *regexp.Regexp, err error) bool {
@@ -65,7 +76,7 @@ func (p *pool) classify(verb string, err error) error {
 		return unprepared(p.rights[verb], advice.MySQLGrant, err)
 	case matches(refused, err), matches(mistyped, err):
 		return p.refusal(err) // The other connections stay, since they may be the only ones that work.
-	case !p.access.Worked() && !errors.As(err, new(connectorError)) && (matches(untrusted, err) || errors.Is(err, errCertificate)):
+	case !p.access.Worked() && !errors.As(err, new(connectorError)) && failedHandshake(err):
 		return p.refusal(err)
 	case matches(blocked, err):
 		return fmt.Errorf("a backup or a transaction has locked the table holdfast or a row of it: %w", err)

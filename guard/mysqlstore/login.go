@@ -2,50 +2,69 @@ package mysqlstore
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"sync"
 	"time"
-
-	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 )
 
 var errCertificate = errors.New("the server is up but closes each login, as it does when it rejects the TLS client certificate")
 
-// connectorError is a TLS error of the user's connector. The driver adds no text of its own to those of
-// crypto/tls, so it may be about another service, whose certificate says nothing about the database.
-type connectorError struct{ error }
+// logins sees each login of a pool, and keeps those that fail in their TLS handshake from getting the host blocked.
+type logins struct {
+	tlsAddress string // It is set if the DSN may have a client certificate.
+	pause      handshakePause
 
-func (e connectorError) Unwrap() error { return e.error }
+	// examining lets only one closed login be examined at a time, since that breaks off up to four more handshakes.
+	examining sync.Mutex
+}
 
-// connect takes a connection from the pool, and explains a first login that the server has closed.
+// try calls login unless the last handshake has failed too recently. It then returns that error again.
+func (l *logins) try(ctx context.Context, login func() error) error {
+	isRetry, err := l.pause.takeTurn()
+	if err != nil {
+		return err
+	}
+	err = login()
+	if closedLogin(err) && l.tlsAddress != "" {
+		l.examining.Lock()
+		defer l.examining.Unlock()
+		err = l.examine(ctx, login, err)
+	}
+	l.pause.note(err, isRetry)
+	if closedLogin(err) {
+		return fmt.Errorf("the connection was closed during the login; the server is not ready, or rejects a TLS client certificate: %w", err)
+	}
+	return err
+}
+
+// examine finds out whether the server has closed a login because of the client certificate. It may log in again.
 //
 // With TLS 1.3 a server rejects a client certificate after the handshake, and the driver then only logs
 // the alert. Its error is the same as for a proxy without backends. Such a proxy sends no greeting.
-func (p *pool) connect(ctx context.Context) (*sql.Conn, error) {
-	conn, err := safesql.Conn(ctx, p.db)
-	if p.connector && matches(untrusted, err) && !matches(noTLS, err) {
-		return nil, connectorError{err}
-	}
-	if p.access.Worked() || !closedLogin(err) {
-		return conn, err
+func (l *logins) examine(ctx context.Context, login func() error, closed error) error {
+	rejected := fmt.Errorf("%w: %w", errCertificate, closed)
+	if errors.Is(l.pause.cause(), errCertificate) {
+		return rejected
 	}
 	// Each test runs twice in a row, because a balancer may alternate between a live and a dead backend.
 	// The logins come last, because the server may have started just now.
-	if p.tlsAddress == "" || !greets(ctx, p.tlsAddress) || !greets(ctx, p.tlsAddress) {
-		return nil, fmt.Errorf("the connection was closed during the login; the server is not ready, or rejects a TLS client certificate: %w", err)
-	}
 	for range 2 {
-		if conn, err = safesql.Conn(ctx, p.db); !closedLogin(err) {
-			return conn, err
+		if !greets(ctx, l.tlsAddress) {
+			return closed
 		}
 	}
-	return nil, fmt.Errorf("%w: %w", errCertificate, err)
+	for range 2 {
+		if err := login(); !closedLogin(err) {
+			return err
+		}
+	}
+	return rejected
 }
 
-// closedLogin ignores wrapped errors, such as that of [limitLockWaits], which follows a successful login.
+// closedLogin reports whether the server has hung up. It ignores wrapped errors, which have been explained.
 func closedLogin(err error) bool { return err != nil && hungUp.MatchString(err.Error()) }
 
 // greets reports whether a server at the address offers a login. It sends nothing.

@@ -46,8 +46,12 @@ var (
 // It takes no *sql.DB, because the transactions of
 // the work could take all connections of a shared one, and keep a lock from being renewed.
 func Open(driver, dsn string) (*Store, error) {
-	db, err := safesql.Open(driver, dsn, limitLockWaits)
 	address := dsnAddress.FindStringSubmatch(dsn)
+	var tlsAddress string
+	if address != nil && hasOwnTLS(dsn) {
+		tlsAddress = address[1]
+	}
+	db, err := safesql.Open(driver, dsn, loginTo(tlsAddress))
 	if err != nil {
 		if address == nil && slices.Contains(sql.Drivers(), driver) { // The driver may quote the password as an address.
 			err = errors.New("the DSN must have the form user:password@tcp(host:port)/database")
@@ -57,11 +61,19 @@ func Open(driver, dsn string) (*Store, error) {
 	s := newStore(db)
 	if address != nil {
 		s.address = address[1]
-		if tls := dsnTLS.FindStringSubmatch(dsn); tls != nil && !slices.Contains(builtInTLS, strings.ToLower(tls[1])) {
-			s.table.tlsAddress = s.address
-		}
 	}
 	return s, nil
+}
+
+// hasOwnTLS reports whether dsn names a TLS configuration of the user's, which may have a client certificate.
+func hasOwnTLS(dsn string) bool {
+	name := dsnTLS.FindStringSubmatch(dsn)
+	return name != nil && !slices.Contains(builtInTLS, strings.ToLower(name[1]))
+}
+
+// loginTo returns how one store opens its connections. tlsAddress is empty unless it may present a client certificate there.
+func loginTo(tlsAddress string) safesql.Login {
+	return safesql.Login{Around: (&logins{tlsAddress: tlsAddress}).try, Setup: []string{limitLockWaits}}
 }
 
 // OpenConnector is like [Open], but has c make each connection, so c can supply a password that changes.
@@ -72,7 +84,7 @@ func OpenConnector(c driver.Connector) (*Store, error) {
 	if c == nil {
 		return nil, fmt.Errorf("%w: mysqlstore.OpenConnector: the connector is nil", guard.ErrInvalid)
 	}
-	s := newStore(safesql.OpenConnector(c, limitLockWaits))
+	s := newStore(safesql.OpenConnector(c, loginTo("")))
 	s.table.connector = true
 	return s, nil
 }

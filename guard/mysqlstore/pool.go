@@ -36,8 +36,7 @@ type pool struct {
 	narrowed atomic.Bool
 	redial   redial
 
-	tlsAddress string // It is set if the DSN may have a client certificate.
-	connector  bool   // The user's connector makes the connections.
+	connector bool // The user's connector makes the connections.
 
 	// Each verb needs a right of its own, so a read that succeeds says nothing about a write.
 	access storekit.Access
@@ -162,6 +161,15 @@ func (p *pool) send(ctx context.Context, statement func(context.Context, *sql.Co
 			p.dropIdle()
 		}
 	}
+}
+
+// connect takes a connection from the pool.
+func (p *pool) connect(ctx context.Context) (*sql.Conn, error) {
+	conn, err := safesql.Conn(ctx, p.db)
+	if p.connector && matches(untrusted, err) && !matches(noTLS, err) {
+		return nil, connectorError{err}
+	}
+	return conn, err
 }
 
 // sendOn runs a statement and gives its connection back. Silence counts from here, since the time of a slow

@@ -41,16 +41,19 @@ func (e *DialError) Unwrap() error { return e.err }
 // to close, on the goroutine that asks for it, and a panic there costs it nothing.
 type connector struct {
 	plain  *sql.DB
-	setup  []string
+	login  Login
 	closed chan struct{}
 
 	shortSpare, longSpare chan struct{} // Each has one element during such a dial.
 	late                  chan dialed   // It carries the connection of a long spare.
 }
 
-func newConnector(plain *sql.DB, setup []string) connector {
+func newConnector(plain *sql.DB, login Login) connector {
+	if login.Around == nil {
+		login.Around = func(_ context.Context, login func() error) error { return login() }
+	}
 	return connector{
-		plain: plain, setup: setup, closed: make(chan struct{}),
+		plain: plain, login: login, closed: make(chan struct{}),
 		shortSpare: make(chan struct{}, 1), longSpare: make(chan struct{}, 1), late: make(chan dialed),
 	}
 }
@@ -123,7 +126,11 @@ func offer(ctx context.Context, outcomes chan<- dialed, outcome dialed) {
 
 func (c connector) dial(ctx context.Context) (outcome dialed) {
 	defer storekit.Recover(panicked, &outcome.err)
-	lent, err := c.plain.Conn(ctx)
+	var lent *sql.Conn
+	err := c.login.Around(ctx, func() (err error) {
+		lent, err = c.plain.Conn(ctx)
+		return err
+	})
 	if err != nil {
 		return dialed{err: err}
 	}
@@ -137,7 +144,7 @@ func (c connector) dial(ctx context.Context) (outcome dialed) {
 	if err != nil {
 		return dialed{err: err}
 	}
-	for _, statement := range c.setup {
+	for _, statement := range c.login.Setup {
 		err := safe.setUp(ctx, statement)
 		if err == nil {
 			continue

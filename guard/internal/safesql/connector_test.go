@@ -86,7 +86,7 @@ func (session) Ping(ctx context.Context) error {
 func onLogins(t *testing.T, l *logins, test func(*testing.T, *sql.DB)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		db := safesql.OpenConnector(l)
+		db := safesql.OpenConnector(l, safesql.Login{})
 		defer func() {
 			assert.NoError(t, db.Close())
 			time.Sleep(2 * time.Hour)

@@ -16,26 +16,35 @@ import (
 
 const panicked = "panic"
 
+// Login is what a store adds to the opening of each connection. The zero value adds nothing.
+type Login struct {
+	// Around is called for each dial, also for a spare one. It may call login again after an error, or not at
+	// all. It returns nil if and only if its last call has succeeded.
+	Around func(ctx context.Context, login func() error) error
+
+	// Setup has the statements that a new connection runs first. It is used even if the server rejects them.
+	Setup []string
+}
+
 // Open is like [sql.Open]. A panic of the driver fails its statement with an error of
 // [storekit.Recovered], and the connection is not used again. Arguments of statements must be of the
 // types of [driver.Value], since the driver's own conversions are hidden.
 //
 // A dial takes up to [ConnectLimit], whatever its caller's context does, so a caller that has to return in
-// time needs [storekit.Await]. Closing the database ends its dials. Each new connection first runs the setup
-// statements. It is used even if the server rejects them.
-func Open(name, dsn string, setup ...string) (_ *sql.DB, err error) {
+// time needs [storekit.Await]. Closing the database ends its dials.
+func Open(name, dsn string, login Login) (_ *sql.DB, err error) {
 	defer storekit.Recover(panicked, &err)
 	plain, err := sql.Open(name, dsn)
 	if err != nil {
 		return nil, err
 	}
-	return sql.OpenDB(newConnector(plain, setup)), nil
+	return sql.OpenDB(newConnector(plain, login)), nil
 }
 
 // OpenConnector is like [sql.OpenDB], and otherwise like [Open]. It never closes c, so several
 // databases can share one.
-func OpenConnector(c driver.Connector, setup ...string) *sql.DB {
-	return sql.OpenDB(newConnector(sql.OpenDB(borrowed{c}), setup))
+func OpenConnector(c driver.Connector, login Login) *sql.DB {
+	return sql.OpenDB(newConnector(sql.OpenDB(borrowed{c}), login))
 }
 
 // borrowed hides the Close method of a connector, which [sql.DB.Close] would call.

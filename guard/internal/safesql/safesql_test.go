@@ -56,7 +56,7 @@ func (f *fake) BeginTx(context.Context, driver.TxOptions) (driver.Tx, error) {
 func (f *fake) open(t *testing.T) *sql.DB {
 	name := rand.Text()
 	sql.Register(name, f)
-	db, err := safesql.Open(name, "")
+	db, err := safesql.Open(name, "", safesql.Login{})
 	require.NoError(t, err)
 	db.SetMaxOpenConns(1)
 	t.Cleanup(func() { _ = db.Close() })
@@ -148,7 +148,7 @@ func (c countedConn) Close() error { *c.open--; return nil }
 func TestTheRegisteredDriverMakesTheConnectionsAndAllAreClosed(t *testing.T) {
 	name, c := rand.Text(), new(innerConnector)
 	sql.Register(name, wrapper{connector: c})
-	db, err := safesql.Open(name, "")
+	db, err := safesql.Open(name, "", safesql.Login{})
 	require.NoError(t, err)
 	require.NoError(t, useAll(db))
 	assert.Equal(t, innerConnector{open: 1, connects: 1}, *c)
@@ -159,7 +159,7 @@ func TestTheRegisteredDriverMakesTheConnectionsAndAllAreClosed(t *testing.T) {
 func TestAConnectorOfTheUserIsNeverClosed(t *testing.T) {
 	c := new(innerConnector)
 	for range 2 {
-		db := safesql.OpenConnector(c)
+		db := safesql.OpenConnector(c, safesql.Login{})
 		require.NoError(t, useAll(db))
 		require.NoError(t, db.Close())
 	}
@@ -173,7 +173,7 @@ func TestAPanicOfAConnectorOrItsConnectionCostsAnError(t *testing.T) {
 	for _, method := range []string{"Open", "Exec"} {
 		synctest.Test(t, func(t *testing.T) {
 			f := &fake{panicsIn: method}
-			db := safesql.OpenConnector(f)
+			db := safesql.OpenConnector(f, safesql.Login{})
 			defer db.Close()
 			db.SetMaxOpenConns(1)
 			assert.True(t, storekit.IsPanic(useAll(db)), method)
@@ -212,7 +212,7 @@ func TestAConnectionIsSetUpOnceAndUsedUnlessThatBreaksIt(t *testing.T) {
 		{panicsIn: "Exec"},
 	} {
 		var open, setups int
-		db := safesql.OpenConnector(setupConn{countedConn{&fake{panicsIn: tc.panicsIn}, &open}, tc.err, &setups}, "setup")
+		db := safesql.OpenConnector(setupConn{countedConn{&fake{panicsIn: tc.panicsIn}, &open}, tc.err, &setups}, safesql.Login{Setup: []string{"setup"}})
 		if tc.usable {
 			require.NoError(t, useAll(db))
 			assert.Equal(t, 1, setups)

@@ -1,0 +1,69 @@
+package mysqlstore
+
+import (
+	"fmt"
+	"sync"
+	"time"
+)
+
+// By default the server blocks a host, with all its programs, after 100 broken handshakes in a row, until an
+// administrator flushes its cache. The first pauses are short enough for a holder to outlast a rotation of
+// certificates. An hour has 37 pauses, which leaves room for the logins that fail together at the start.
+//
+// Source: max_connect_errors, https://dev.mysql.com/doc/refman/8.4/en/host-cache.html
+const (
+	firstHandshakePause = 500 * time.Millisecond
+	maxHandshakePause   = 2 * time.Minute
+)
+
+// handshakePause doubles the time between logins while their TLS handshakes fail. Only a login that succeeds
+// resets it, as on the server. A statement that succeeds on an older connection does not.
+type handshakePause struct {
+	mu     sync.Mutex
+	broken error // It is nil unless the last login has failed in its handshake.
+	length time.Duration
+	end    time.Time
+}
+
+// takeTurn returns the last error during a pause. After one it lets a single login retry, and begins the next pause.
+func (p *handshakePause) takeTurn() (isRetry bool, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.broken == nil:
+		return false, nil
+	case time.Now().Before(p.end):
+		return false, fmt.Errorf("%w (logins pause for up to two minutes, or MySQL would block this host)", p.broken)
+	}
+	p.beginLocked()
+	return true, nil
+}
+
+// note takes the outcome of a login.
+func (p *handshakePause) note(err error, isRetry bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case err == nil:
+		p.broken, p.length = nil, 0
+	case failedHandshake(err):
+		if p.broken == nil {
+			p.beginLocked()
+		}
+		p.broken = err
+	case isRetry: // The server may be restarting with a new certificate, and it does not count this error.
+		p.broken = nil
+	}
+}
+
+func (p *handshakePause) beginLocked() {
+	p.length = min(max(2*p.length, firstHandshakePause), maxHandshakePause)
+	p.end = time.Now().Add(p.length)
+}
+
+// cause returns the error for which logins pause, or nil.
+func (p *handshakePause) cause() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.broken
+}
