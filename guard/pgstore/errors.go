@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -13,6 +14,8 @@ import (
 )
 
 const poolAdvice = "behind PgBouncer, locks need a separate pool: give them a database alias or a user of their own"
+
+const timeoutAdvice = "with several hosts, each has 2 s for a login unless the URL sets connect_timeout"
 
 var (
 	errSilent = fmt.Errorf("%w (%s)", storekit.ErrSilent, poolAdvice)
@@ -109,6 +112,11 @@ func notReady(err error) bool {
 	return code == tooManyConnections || code == cannotConnectNow
 }
 
+// timedOut reports whether any attempt to connect has run out of time. pgx limits it by a context, and lib/pq by its socket.
+func timedOut(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+}
+
 // unprepared reports whether a pooler has sent a statement to a connection that has not prepared it.
 func unprepared(err error) bool {
 	code := sqlState(err)
@@ -167,6 +175,8 @@ func (s *Store) explain(ctx context.Context, access *storekit.Access, err error)
 		return s.setupError(err)
 	case ctx.Err() != nil:
 		err = context.Cause(ctx)
+	case unsent != nil && s.severalHosts && timedOut(err):
+		err = fmt.Errorf("%w (%s)", err, timeoutAdvice)
 	}
 	return fmt.Errorf("%w: %w", guard.ErrUnavailable, err)
 }

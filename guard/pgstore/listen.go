@@ -36,7 +36,7 @@ type Option func(*Store)
 // The Store calls listen when somebody waits for the first time, and again a second after it has
 // returned or panicked, until Close. A notification that is lost costs up to 100 ms. PgBouncer in
 // transaction mode passes none on: connect to the server itself. If the password changes, listen has
-// to fetch the current one on each call.
+// to fetch the current one on each call. With several hosts, its URL needs the two settings that [Open] adds.
 func Listen(listen func(ctx context.Context, heard func(payload string)) error) Option {
 	return func(s *Store) { s.listen = listen }
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/pgstore"
 	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
+	"github.com/holdfast-go/holdfast/internal/pgdsn"
 )
 
 func openPostgres(c Config, addresses []Address) (*Store, error) {
@@ -146,7 +147,7 @@ func postgresConfig(a Address) (*pgx.ConnConfig, error) {
 	if strings.HasPrefix(a.Query.Get("sslmode"), "verify") { // It goes last, or ssl=true would weaken it.
 		a.keys = append(a.keys, "sslmode")
 	}
-	config, err := pgx.ParseConfig(postgresURL(a, ""))
+	config, err := pgx.ParseConfig(pgdsn.WithFailover(postgresURL(a, "")))
 	if err != nil { // It quotes the URL, so the culprit is found by leaving out one parameter at a time.
 		for _, key := range a.keys {
 			if _, err := pgx.ParseConfig(postgresURL(a, key)); err == nil {

@@ -44,6 +44,7 @@ var table = []row{
 	{"internal/scope", "", "it only defines contexts, their keys, and errors to match"},
 	{"internal/grants", "internal/scope", "it only keeps grants in a context"},
 	{"internal/spelling", "", "it only converts text"},
+	{"internal/pgdsn", "", "it only converts text, and knows no driver"},
 	{"internal/optional", "fence", "it only defines interfaces"},
 	{"internal/credential", "", "it only hashes text"},
 	{"internal/httpadapter", "internal/scope", "it knows no framework and no lock"},
@@ -71,7 +72,7 @@ var table = []row{
 	{"guard/memstore", "guard guard/internal/waiters guard/internal/recheck guard/internal/record guard/internal/probe guard/internal/mirror fence retry guard/internal/storekit internal/optional internal/timers" + system, "tests of users run with it and should build fast"},
 	{"guard/redisstore", "internal/advice guard/internal/keyspace guard/internal/probe guard/internal/mirror guard/internal/ticket guard/internal/overlap guard/internal/waiters guard/internal/waitlimit guard fence guard/redisstore/internal/lane internal/luatext internal/runs guard/internal/storekit internal/untraced internal/optional internal/timers" + goRedis, ""},
 	{"guard/redisstore/internal/lane", "guard/internal/storekit internal/untraced internal/timers" + goRedis + goRedis + "/maintnotifications", ""},
-	{"guard/pgstore", "internal/advice guard guard/internal/probe fence internal/runs guard/internal/storekit guard/internal/safesql internal/untraced internal/optional internal/timers", "database/sql is the interface to every driver"},
+	{"guard/pgstore", "internal/pgdsn internal/advice guard guard/internal/probe fence internal/runs guard/internal/storekit guard/internal/safesql internal/untraced internal/optional internal/timers", "database/sql is the interface to every driver"},
 	{"guard/etcdstore", "guard fence guard/etcdstore/internal/leader guard/internal/probe guard/internal/storekit internal/runs internal/untraced" + etcd, "a release freezes the internal names that it uses"},
 	{"guard/etcdstore/cmd/holdfast", "guard guard/etcdstore guard/etcdstore/internal/leader internal/command/app internal/command/stores go.uber.org/zap" + etcd, "see etcdstore"},
 	{"guard/etcdstore/internal/etcdtest", "internal/testenv/..." + etcd + testify, "test code"},
@@ -89,7 +90,7 @@ var table = []row{
 
 	{"internal/command/clitest", "internal/..." + goRedis + testify, "test code"},
 	{"internal/command/demo", "fence/... guard/... middleware/lockpage golang.org/x/term" + shipped + goRedis, "it shows the page"},
-	{"internal/command/stores", "internal/advice fence guard/... retry internal/command/cli internal/kubeclient github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql golang.org/x/text internal/optional" + goRedis, "the one package that chooses drivers"},
+	{"internal/command/stores", "internal/advice fence guard/... retry internal/command/cli internal/kubeclient internal/pgdsn github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql golang.org/x/text internal/optional" + goRedis, "the one package that chooses drivers"},
 	{"internal/command/...", "fence/... guard/... retry golang.org/x/sync golang.org/x/term" + shipped + goRedis + system, ""},
 	{"cmd/...", "internal/command/app", "guard/etcdstore builds the same command"},
 

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/pgstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
 	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
@@ -44,7 +45,7 @@ func TestSynchronousReplicationKeepsLeasesOverAFailover(t *testing.T) {
 
 	u, err := url.Parse(dsn)
 	require.NoError(t, err)
-	s := newStore(t, "pgx", strings.Replace(dsn, u.Host, u.Host+","+next, 1)+"&target_session_attrs=read-write")
+	s := newStore(t, "pgx", strings.Replace(dsn, u.Host, u.Host+","+next, 1))
 	l, err := s.Acquire(t.Context(), request("x"))
 	require.NoError(t, err)
 
@@ -64,17 +65,48 @@ func TestSynchronousReplicationKeepsLeasesOverAFailover(t *testing.T) {
 	assert.Equal(t, l.Token, held.Token)
 }
 
-// Its machine is frozen, say: whoever connects waits.
-func TestASilentPrimaryIsPassedOver(t *testing.T) {
+// silentHost returns the address of a frozen server: whoever connects waits.
+func silentHost(t *testing.T) string {
+	t.Helper()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	defer silent.Close()
+	t.Cleanup(func() { _ = silent.Close() })
+	return silent.Addr().String()
+}
+
+// hostList returns a connection string for loopback addresses, in the form that pgx and lib/pq both take.
+func hostList(addresses ...string) string {
+	ports := strings.ReplaceAll(strings.Join(addresses, ","), "127.0.0.1:", "")
+	return "user=postgres sslmode=disable host=127.0.0.1" + strings.Repeat(",127.0.0.1", len(addresses)-1) + " port=" + ports
+}
+
+func TestAListOfHostsLeadsPastASilentOneAndAStandby(t *testing.T) {
+	t.Parallel()
 	dsn := start(t)
 	u, err := url.Parse(dsn)
 	require.NoError(t, err)
-	dsn = strings.Replace(dsn, u.Host, silent.Addr().String()+","+u.Host, 1)
-	_, err = newStore(t, "pgx", dsn+"&target_session_attrs=read-write&connect_timeout=2").Acquire(t.Context(), request("x"))
-	require.NoError(t, err)
+	for _, first := range []string{silentHost(t), standby(t, dsn)} {
+		for _, s := range []*pgstore.Store{
+			newStore(t, "pgx", strings.Replace(dsn, u.Host, first+","+u.Host, 1)),
+			newStore(t, "pgx", hostList(first, u.Host)),
+			newStore(t, "postgres", hostList(first, u.Host)),
+		} {
+			require.NoError(t, s.Release(t.Context(), granted(t, s, request("x"))))
+		}
+	}
+}
+
+func TestALoginThatIsTooSlowForAListOfHostsNamesTheLimit(t *testing.T) {
+	t.Parallel()
+	for _, driver := range []string{"pgx", "postgres"} {
+		_, err := newStore(t, driver, hostList(silentHost(t), silentHost(t))).Acquire(t.Context(), request("x"))
+		assert.ErrorIs(t, err, guard.ErrUnavailable, driver)
+		assert.ErrorContains(t, err, "each has 2 s for a login unless the URL sets connect_timeout", driver)
+
+		_, err = newStore(t, driver, hostList(silentHost(t))+" connect_timeout=1").Acquire(t.Context(), request("x"))
+		require.ErrorIs(t, err, guard.ErrUnavailable, driver)
+		assert.NotContains(t, err.Error(), "several hosts", driver)
+	}
 }
 
 // In a switchover the old primary may keep its connections, and write nothing any more.

@@ -31,7 +31,7 @@ func (p postgresSetup) start(t *testing.T) server {
 		dsn = postgres.Bouncer(t, dsn, "") + "&default_query_exec_mode=exec"
 	}
 	if p.twoHosts { // Two links to one server stand for a primary and its synchronous standby.
-		dsn, hosts = dsn+"&target_session_attrs=read-write&connect_timeout=2", 2
+		hosts = 2
 	}
 	_, address, _ := strings.Cut(dsn, "@")
 	address, _, _ = strings.Cut(address, "/")
