@@ -40,8 +40,11 @@ type verb struct {
 // newVerb returns the verb that selects columns from function, whose arguments are in the JSON array a.
 // A call waits for a locked row for $2 at most. If this machine dies before it commits, the server
 // gives up the transaction. The last column reports whether the answer relies on a standby.
+//
+// JIT is off because the generic plan of holdfast_tally expects one row in 200. In a table of millions its
+// estimated cost exceeds jit_above_cost, and the server would compile it for each use of a shared lock.
 func (s *Store) newVerb(columns, function string) *verb {
-	calls := s.configured("$1::json", "'lock_timeout', $2", "'idle_in_transaction_session_timeout', '10s'",
+	calls := s.configured("$1::json", "'lock_timeout', $2", "'idle_in_transaction_session_timeout', '10s'", "'jit', 'off'",
 		"'synchronous_commit', replace(current_setting('synchronous_commit'), 'local', 'on')")
 	return &verb{store: s, query: "SELECT " + columns +
 		", said IN ('granted', 'renewed', 'saved') AND current_setting('synchronous_standby_names') <> ''" +

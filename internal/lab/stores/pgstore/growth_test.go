@@ -65,3 +65,28 @@ func TestCostsAndWaitsAreBounded(t *testing.T) {
 		assert.Greater(t, time.Since(released), 1900*time.Millisecond)
 	})
 }
+
+// The planner's estimate for the permits of a name grows with the table. It is enough to enlarge the statistics.
+func TestSharedLocksAreNotCompiledInALargeTable(t *testing.T) {
+	t.Parallel()
+	dsn := start(t, "autovacuum=off", "shared_preload_libraries=pg_stat_statements", "pg_stat_statements.track=all")
+	db := open(t, dsn)
+	if number(t, db, "SELECT (pg_jit_available() AND current_setting('server_version_num')::int >= 150000)::int") == 0 {
+		t.Skip("this server has no JIT, or does not count its use")
+	}
+	execute(t, db, `CREATE EXTENSION pg_stat_statements;
+		INSERT INTO holdfast (name, expires) SELECT md5(i::text), holdfast_now() FROM generate_series(1, 1000) i;
+		ANALYZE holdfast;
+		UPDATE pg_class SET reltuples = 1e10 WHERE relname = 'holdfast'`)
+	const compiled = "SELECT coalesce(sum(jit_functions), 0) FROM pg_stat_statements WHERE query LIKE '%holdfast p%'"
+
+	s := newStore(t, "pgx", dsn)
+	first, second := granted(t, s, permit(t, 2)), granted(t, s, permit(t, 2))
+	_ = denied(t, s, permit(t, 0))
+	require.NoError(t, s.Release(t.Context(), second))
+	require.NoError(t, s.Release(t.Context(), first))
+	assert.Zero(t, number(t, db, compiled))
+
+	execute(t, db, "SELECT holdfast_tally('x', 0)")
+	assert.Positive(t, number(t, db, compiled), "the control, without the store's settings")
+}
