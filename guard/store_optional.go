@@ -94,7 +94,7 @@ type Checker interface {
 // Finding is the result of one test of a server. It is good if it has neither Advice nor Err.
 type Finding struct {
 	Server string // its address, if the store has several
-	Topic  string // connection, version, rights, eviction, persistence, replicas, clock or schema
+	Topic  string // connection, version, rights, eviction, persistence, replicas, clock, schema or encoding
 	Text   string // what was found
 	Advice string // what to change, if a guarantee is weaker than it could be or could not be checked
 	Err    error  // set if the server is unfit for locks; it matches [ErrUnavailable] or [ErrUnsupported]

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -23,12 +24,12 @@ func (s *Store) Address() string { return s.address }
 func (s *Store) Check(ctx context.Context) error { return s.Diagnose(ctx).Err() }
 
 // Diagnose implements [guard.Checker]. It warns of fsync=off, unlogged tables, asynchronous standbys,
-// the functions of an older release, and a table holdfast in another schema.
+// the functions of an older release, a table holdfast in another schema, and a client_encoding that converts text.
 func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	var c settings
 	err := repeat(func() error {
 		return s.ask(ctx, settingsQuery, []any{s.qualified("holdfast")},
-			&c.version, &c.fsync, &c.synchronous, &c.standbys, &c.schema, &c.others, &c.unlogged, &c.migrated)
+			&c.version, &c.fsync, &c.synchronous, &c.standbys, &c.schema, &c.others, &c.unlogged, &c.migrated, &c.encoding)
 	})
 	if err != nil {
 		if !errors.Is(err, guard.ErrUnavailable) {
@@ -37,6 +38,9 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 		return guard.Findings{{Topic: "connection", Text: "the server's settings cannot be read", Err: err}}
 	}
 	found := guard.Findings{c.versionFinding(), c.persistenceFinding(), c.replicasFinding(), c.schemaFinding(s.schema)}
+	if c.convertsText() {
+		found = append(found, c.encodingFinding())
+	}
 	if found.Err() != nil {
 		return found
 	}
@@ -66,7 +70,8 @@ const settingsQuery = `SELECT current_setting('server_version_num')::int / 10000
 	(SELECT coalesce(string_agg(relnamespace::regnamespace::text, ', '), '') FROM pg_class
 		WHERE relname = 'holdfast' AND relkind = 'r' AND relnamespace IS DISTINCT FROM home),
 	EXISTS (SELECT FROM pg_class WHERE relname IN ('holdfast', 'holdfast_saved') AND relnamespace = home AND relpersistence <> 'p'),
-	EXISTS (SELECT FROM pg_proc WHERE proname = 'holdfast_acquire' AND pronamespace = home AND prosrc LIKE '%holdfast_request%')
+	EXISTS (SELECT FROM pg_proc WHERE proname = 'holdfast_acquire' AND pronamespace = home AND prosrc LIKE '%holdfast_request%'),
+	current_setting('client_encoding')
 FROM (SELECT (SELECT relnamespace FROM pg_class WHERE oid = to_regclass($1)) home) own`
 
 // settings is the answer to settingsQuery.
@@ -74,6 +79,7 @@ type settings struct {
 	version, standbys         int
 	synchronous               string // synchronous_standby_names
 	schema, others            string // the schema of this store's table, and others that have one
+	encoding                  string // client_encoding
 	fsync, unlogged, migrated bool
 }
 
@@ -105,6 +111,23 @@ func (c *settings) replicasFinding() guard.Finding {
 		f.Advice = "connect a synchronous standby; grants wait for it"
 	}
 	return f
+}
+
+// convertsText reports whether the server takes the UTF-8 that the driver sends for another encoding. The schema
+// needs a database in UTF8, and SQL_ASCII turns the conversion off. PostgreSQL keeps the old name UNICODE as it is given.
+//
+// Source: https://www.postgresql.org/docs/current/multibyte.html#MULTIBYTE-AUTOMATIC-CONVERSION
+func (c *settings) convertsText() bool {
+	return !slices.Contains([]string{"UTF8", "UNICODE", "SQL_ASCII"}, c.encoding)
+}
+
+func (c *settings) encodingFinding() guard.Finding {
+	return guard.Finding{
+		Topic: "encoding",
+		Text:  "client_encoding is " + c.encoding + ", so a name outside ASCII is another lock here than for a process that uses UTF8",
+		Advice: "put client_encoding=UTF8 in the URL of every process; if you have such names, stop all processes first, " +
+			"and expect those names to lose their saved values, cool-downs and job records",
+	}
 }
 
 func (c *settings) schemaFinding(selected string) guard.Finding {

@@ -113,3 +113,22 @@ func TestLocksInANamedSchema(t *testing.T) {
 		require.ErrorContains(t, s.Check(t.Context()), "permission denied")
 	})
 }
+
+// pgx leaves client_encoding to the server's settings, and lib/pq always asks for UTF8.
+func TestDiagnoseWarnsOfEachClientEncodingThatAdmitsASecondHolder(t *testing.T) {
+	t.Parallel()
+	dsn := start(t)
+	for encoding, converts := range map[string]bool{"LATIN1": true, "WIN1252": true, "utf-8": false, "UNICODE": false, "SQL_ASCII": false} {
+		execute(t, open(t, dsn), "ALTER ROLE postgres SET client_encoding = '"+encoding+"'")
+		s, other, name := newStore(t, "pgx", dsn), newStore(t, "postgres", dsn), "Müller/"+encoding
+		granted(t, other, request(name))
+		_, err := s.Acquire(t.Context(), request(name))
+		assert.Equal(t, converts, err == nil, "%s: %v", encoding, err)
+		assert.Equal(t, converts, warnings(t, s)["encoding"] != "", encoding)
+		assert.Empty(t, warnings(t, other)["encoding"], encoding)
+
+		advised := newStore(t, "pgx", dsn+"&client_encoding=UTF8")
+		_ = denied(t, advised, request(name))
+		assert.Empty(t, warnings(t, advised)["encoding"], encoding)
+	}
+}
