@@ -1,5 +1,7 @@
 package sqlfence
 
+import "strings"
+
 // Dialect is the SQL that a database speaks.
 type Dialect string
 
@@ -9,6 +11,16 @@ const (
 	MySQL    Dialect = "mysql"
 	SQLite   Dialect = "sqlite"
 )
+
+// quote lets the parts of a table's name be reserved words. The result names the same table as the name without
+// quotes, which PostgreSQL would fold to lower case.
+func (d Dialect) quote(table string) string {
+	mark := "`"
+	if d == Postgres {
+		mark, table = `"`, strings.ToLower(table)
+	}
+	return mark + strings.ReplaceAll(table, ".", mark+"."+mark) + mark
+}
 
 // statements are what differs between databases. %table is the table.
 type statements struct {

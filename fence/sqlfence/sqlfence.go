@@ -78,7 +78,8 @@ type Option struct{ leases string }
 func Leases(table string) Option { return Option{table} }
 
 // New returns a Fence for a table, which may be given as schema.table. It does not
-// connect to the database. Letters, digits and underscores are allowed in names.
+// connect to the database. Letters, digits and underscores are allowed in names, and so are
+// reserved words. Upper and lower case mean what they do in SQL without quotes.
 func New(d Dialect, table string, opts ...Option) (*Fence, error) {
 	of, known := dialects[d]
 	if !known {
@@ -92,10 +93,10 @@ func New(d Dialect, table string, opts ...Option) (*Fence, error) {
 		if d != Postgres || !tableName.MatchString(o.leases) {
 			return nil, fmt.Errorf("sqlfence: no table %q of leases in %s", o.leases, d)
 		}
-		grant = strings.ReplaceAll(whileLeased, "%leases", o.leases)
+		grant = strings.ReplaceAll(whileLeased, "%leases", d.quote(o.leases))
 	}
 	for _, statement := range []*string{&of.schema, &of.raise, &of.read} {
-		*statement = strings.NewReplacer("%table", table, "%grant", grant).Replace(*statement)
+		*statement = strings.NewReplacer("%table", d.quote(table), "%grant", grant).Replace(*statement)
 	}
 	return &Fence{of}, nil
 }

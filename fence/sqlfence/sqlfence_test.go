@@ -18,26 +18,27 @@ func TestNewRefusesWhatIsNoPlainNameOfATable(t *testing.T) {
 	for _, tc := range []struct {
 		dialect sqlfence.Dialect
 		table   string
-		ok      bool
+		quoted  string // It is empty if the name is refused.
 	}{
-		{sqlfence.Postgres, "holdfast_fence", true},
-		{sqlfence.MySQL, "shop.Fence2", true},
-		{sqlfence.SQLite, "_", true},
-		{sqlfence.SQLite, "", false},
-		{sqlfence.SQLite, "2fast", false},
-		{sqlfence.SQLite, "a.b.c", false},
-		{sqlfence.SQLite, "fence; DROP TABLE orders", false},
-		{sqlfence.SQLite, "fence\n", false},
-		{"oracle", "fence", false},
-		{"", "fence", false},
+		{sqlfence.Postgres, "holdfast_fence", `"holdfast_fence"`},
+		{sqlfence.Postgres, "User.Order", `"user"."order"`},
+		{sqlfence.MySQL, "shop.Fence2", "`shop`.`Fence2`"},
+		{sqlfence.SQLite, "_", "`_`"},
+		{sqlfence.SQLite, "", ""},
+		{sqlfence.SQLite, "2fast", ""},
+		{sqlfence.SQLite, "a.b.c", ""},
+		{sqlfence.SQLite, "fence; DROP TABLE orders", ""},
+		{sqlfence.SQLite, "fence\n", ""},
+		{"oracle", "fence", ""},
+		{"", "fence", ""},
 	} {
 		f, err := sqlfence.New(tc.dialect, tc.table)
-		if !tc.ok {
+		if tc.quoted == "" {
 			require.Error(t, err, tc)
 			continue
 		}
 		require.NoError(t, err, tc)
-		assert.Contains(t, f.Schema(), "CREATE TABLE IF NOT EXISTS "+tc.table+" (")
+		assert.Contains(t, f.Schema(), "CREATE TABLE IF NOT EXISTS "+tc.quoted+" (")
 	}
 }
 

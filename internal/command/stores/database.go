@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"strings"
 
 	"github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -14,7 +15,7 @@ import (
 type Database struct {
 	connector driver.Connector
 
-	// HasTable reports whether a table exists. Its name must be safe in SQL without quotes. The error is a
+	// HasTable reports whether a table exists. Its name must be one that sqlfence accepts. The error is a
 	// denial if the server hides that from the user.
 	HasTable func(ctx context.Context, db *sql.DB, table string) (bool, error)
 
@@ -47,7 +48,8 @@ func mysqlDatabase(connector driver.Connector) *Database {
 		connector: connector,
 		// information_schema would show a table without rights as missing.
 		HasTable: func(ctx context.Context, db *sql.DB, table string) (bool, error) {
-			_, err := db.ExecContext(ctx, "SHOW COLUMNS FROM "+table) //nolint:gosec // A name cannot be a parameter, and the caller has validated it.
+			quoted := "`" + strings.ReplaceAll(table, ".", "`.`") + "`"
+			_, err := db.ExecContext(ctx, "SHOW COLUMNS FROM "+quoted) //nolint:gosec // A name cannot be a parameter, and the caller has validated it.
 			if is(err, noTable) || is(err, noDatabase) {
 				return false, nil
 			}

@@ -115,3 +115,13 @@ func TestCheckRefusesAFenceTableThatItCannotTest(t *testing.T) {
 		assert.Equal(t, 64, code)
 	}
 }
+
+func TestTheCommandTakesReservedWordsForSchemasAndTables(t *testing.T) {
+	onPostgres := "--store " + postgres.Start(t, "fsync=on")
+	onMySQL := "--store " + mysqlURL(mysqlserver.Use(t, mysqlserver.MariaDB), mysqlserver.User)
+	o := plainOperator(t)
+	for _, flags := range []string{onPostgres + " --schema user --fence-table Order", onMySQL + " --fence-table order"} {
+		o.succeeds("holdfast schema --apply " + flags)
+		assert.Equal(t, "ok", o.fenceLine(flags).Status, flags)
+	}
+}

@@ -46,6 +46,11 @@ var changedCodes = map[string]int{
 	"holdfast jobs --prefix job: --encoded --forget %79early; holdfast jobs --prefix job: --check": 1,
 }
 
+// changedPatterns adapts the cases of the release that search for a text which has changed on purpose.
+var changedPatterns = strings.NewReplacer(
+	`'EXISTS tenant.holdfast_fence'`, `'EXISTS .tenant.\..holdfast_fence. ('`, // Each part of the name has quotes.
+)
+
 func runCases(t *testing.T, file string, v version) {
 	env := commandEnvironment(t, v)
 	text, err := os.ReadFile(file)
@@ -57,6 +62,9 @@ func runCases(t *testing.T, file string, v version) {
 			script := strings.TrimPrefix(lines[0], "$ ")
 			if changed, ok := changedCodes[script]; ok && v == current {
 				code = changed
+			}
+			if v == current {
+				script = changedPatterns.Replace(script)
 			}
 			t.Run(fmt.Sprint(file, ":", i+1), func(t *testing.T) { runCase(t, env, script, lines[1:], code) })
 			lines = nil

@@ -78,6 +78,13 @@ func TestRealDatabases(t *testing.T) {
 			}
 			_, err = db.Exec("CREATE TABLE accounts (name VARCHAR(200) PRIMARY KEY, balance BIGINT NOT NULL)")
 			require.NoError(t, err)
+			t.Run("a table may have a reserved word for its name", func(t *testing.T) {
+				reserved, err := sqlfence.New(d.dialect, "Order")
+				require.NoError(t, err)
+				_, err = db.ExecContext(t.Context(), reserved.Schema())
+				require.NoError(t, err)
+				tokensMayNotFall(t, database{db, reserved, sql.LevelDefault})
+			})
 			for _, level := range d.levels {
 				for _, promise := range promises {
 					db := database{db, fences, level}
