@@ -16,9 +16,12 @@
 // PGREQUIRESSL, are ignored with a warning, and so are REDISCLI_AUTH and MYSQL_PWD. Unless the URL sets
 // default_query_exec_mode, the command prepares no statements, so it works behind PgBouncer.
 //
-// With certificate files, PostgreSQL defaults to verify-full and MySQL to VERIFY_IDENTITY. The certificates that MySQL
+// Like their own clients, the command uses TLS over TCP if PostgreSQL or MySQL offers it, and verifies nothing. With
+// certificate files, PostgreSQL defaults to verify-full and MySQL to VERIFY_IDENTITY. The certificates that MySQL
 // generates name no host, so use ?ssl-mode=VERIFY_CA for them. The certificate of a Sentinel or a Cluster node must name
 // either the host in the URL, or the address that Redis reports for that node.
+//
+// A PostgreSQL URL with several hosts defaults to connect_timeout=2 and target_session_attrs=read-write.
 //
 // Connecting may take 5 s before a shorter --wait begins. A frozen Sentinel delays each verb by 5 s.
 // With --no-wait, one connection to an SQL store that the network has silently dropped gives the exit code 69.

@@ -22,10 +22,10 @@ import (
 const checkUsage = `usage: holdfast check [flags]
 
 Says whether a store is fit for locks, and what to change. It takes a lock with a name
-of its own, and looks at version, rights, eviction, persistence, replicas, clock and
-schema, as far as the store has them. On a database it also tries to write to the
-table of fences, and rolls that back. Trouble with that table is a note, which
-changes no exit code.
+of its own, and looks at version, rights, eviction, persistence, replicas, clock,
+schema and encoding, as far as the store has them. On a database it also tries to
+write to the table of fences, and rolls that back. Trouble with that table is a note,
+which changes no exit code.
 
 Flags:
   --json            one object per finding: status, server, topic, text, advice, error

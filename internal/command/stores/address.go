@@ -14,6 +14,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
@@ -46,6 +47,11 @@ var (
 	onlyPort      = regexp.MustCompile(`^:\d+$`)
 	parameterName = regexp.MustCompile(`^[\w.-]+$`)
 	strayPassword = regexp.MustCompile(`(?is)password\s*=|:.*@`)
+
+	// dotNetString matches "host:6380,password=...,ssl=True", whose password has no escapes.
+	//
+	// Source: https://stackexchange.github.io/StackExchange.Redis/Configuration
+	dotNetString = regexp.MustCompile(`(?i)^[\w.-]+(:\d+)?\s*,([^@]*,)?\s*(password|ssl|abortConnect)\s*=`)
 
 	errEmptyHost = errors.New("the host is empty; is a variable unset? For this machine write localhost")
 	errEscape    = errors.New(`a "%" in the URL is not followed by two hexadecimal digits; ` + escapeAdvice)
@@ -96,6 +102,8 @@ func parseAddress(text string) (a Address, err error) {
 		return a, errors.New("this is a DSN of Go's MySQL driver; write mysql://user@host:3306/database")
 	case a.driver == nil, !found && brokenScheme.MatchString(text):
 		return a, schemeError()
+	case a.driver.name == redisDriver && dotNetString.MatchString(rest):
+		return a, advice.RedisDotNet
 	case strings.Contains(rest, "#"):
 		return a, errors.New(`the URL contains "#", which would cut off the rest; ` + escapeAdvice)
 	}

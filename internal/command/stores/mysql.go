@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
@@ -60,7 +61,7 @@ func openMySQL(_ Config, addresses []Address) (*Store, error) {
 }
 
 func mysqlDriver(config mysql.Config, a Address) *sqlDriver {
-	const accessDenied, secureTransportRequired = 1045, 3159
+	const accessDenied = 1045
 	connect := func(ctx context.Context, password string) (driver.Conn, error) {
 		attempt := config
 		attempt.Passwd = password
@@ -69,14 +70,29 @@ func mysqlDriver(config mysql.Config, a Address) *sqlDriver {
 			return nil, err
 		}
 		conn, err := connector.Connect(ctx)
-		if e, ok := errors.AsType[x509.HostnameError](err); ok && len(e.Certificate.DNSNames)+len(e.Certificate.IPAddresses) == 0 {
-			err = fmt.Errorf("%w: %w", namelessAdvice(a), err)
-		} else if errors.Is(err, &mysql.MySQLError{Number: secureTransportRequired}) {
-			err = fmt.Errorf("%w: %w", advice.MySQLNeedsTLS, err)
-		}
-		return conn, err
+		return conn, adviseOnMySQLTLS(a, err)
 	}
 	return &sqlDriver{a.Secret(), connect, func(err error) bool { return errors.Is(err, &mysql.MySQLError{Number: accessDenied}) }}
+}
+
+// noCommonTLS matches the errors of a handshake in which the two sides share no version or no cipher.
+var noCommonTLS = regexp.MustCompile(`tls: (handshake failure|.*protocol version)`)
+
+// adviseOnMySQLTLS adds advice to the error of a login, which may be nil, if the cause is a TLS setting.
+func adviseOnMySQLTLS(a Address, err error) error {
+	const secureTransportRequired = 3159
+	wrongHost, isWrongHost := errors.AsType[x509.HostnameError](err)
+	switch {
+	case err == nil:
+		return nil
+	case isWrongHost && len(wrongHost.Certificate.DNSNames)+len(wrongHost.Certificate.IPAddresses) == 0:
+		return fmt.Errorf("%w: %w", namelessAdvice(a), err)
+	case errors.Is(err, &mysql.MySQLError{Number: secureTransportRequired}):
+		return fmt.Errorf("%w: %w", advice.MySQLNeedsTLS, err)
+	case a.Query.Get("tls") == "preferred" && noCommonTLS.MatchString(err.Error()):
+		return fmt.Errorf("%w: %w", advice.MySQLOldTLS, err)
+	}
+	return err
 }
 
 // namelessAdvice is for a certificate that names no host. Only a URL that leaves the verification to the default is
@@ -99,6 +115,10 @@ func mysqlConfig(a Address) (*mysql.Config, error) {
 			return nil, errors.New("ssl-mode replaces tls, and is DISABLED, PREFERRED, REQUIRED, VERIFY_CA or VERIFY_IDENTITY")
 		}
 		a.Query.Set("tls", sslModes[mode])
+	}
+	leavesTLSOpen := !a.Query.Has("tls") && a.TLS == nil
+	if leavesTLSOpen && socket == "" { // MySQL's own clients have this default.
+		a.Query.Set("tls", "preferred")
 	}
 	a.Query.Del("host")
 	a.Query.Del("ssl-mode")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"net"
 )
 
@@ -38,16 +39,29 @@ func accepting(c *tls.Config, names ...string) *tls.Config {
 	c = c.Clone()
 	c.InsecureSkipVerify = true //nolint:gosec // VerifyConnection does it instead.
 	c.VerifyConnection = func(s tls.ConnectionState) (err error) {
-		options := x509.VerifyOptions{Roots: c.RootCAs, Intermediates: x509.NewCertPool()}
-		for _, certificate := range s.PeerCertificates[1:] {
-			options.Intermediates.AddCert(certificate)
-		}
-		for _, options.DNSName = range names {
-			if _, err = s.PeerCertificates[0].Verify(options); err == nil {
+		for _, name := range names {
+			if err = verify(s.PeerCertificates, c.RootCAs, name); err == nil {
 				return nil
 			}
 		}
 		return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
 	}
 	return c
+}
+
+// verify checks the chain that a server has presented. Nil roots stand for those of the system.
+func verify(chain []*x509.Certificate, roots *x509.CertPool, name string) error {
+	options := x509.VerifyOptions{Roots: roots, DNSName: name, Intermediates: x509.NewCertPool()}
+	for _, certificate := range chain[1:] {
+		options.Intermediates.AddCert(certificate)
+	}
+	_, err := chain[0].Verify(options)
+	return err
+}
+
+// hasUnknownCA reports whether a handshake has failed on a certificate that no CA of the system has signed. The error
+// does not say so if the certificate also names another host or none, as a self-signed one often does.
+func hasUnknownCA(err error) bool {
+	rejected, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	return ok && errors.As(verify(rejected.UnverifiedCertificates, nil, ""), new(x509.UnknownAuthorityError))
 }
