@@ -91,7 +91,7 @@ func TestOnlyItsOwnOutageDuringTheCallGivesOncePerMoreTime(t *testing.T) {
 	}
 }
 
-func TestOnlyAMySQLThatMayNotAnswerIsAllowedGoroutinesForEachNameAndGuard(t *testing.T) {
+func TestOnlyAnSQLServerThatMayNotAnswerIsAllowedGoroutinesForEachNameAndGuard(t *testing.T) {
 	const guards = 2
 	for _, tc := range []struct {
 		on      Ground
@@ -100,10 +100,11 @@ func TestOnlyAMySQLThatMayNotAnswerIsAllowedGoroutinesForEachNameAndGuard(t *tes
 	}{
 		{on: MySQL, faults: []world.Fault{world.Freeze}, perName: 3 * guards},
 		{on: MariaDB, faults: []world.Fault{Migration, world.Partition}, perName: 3 * guards},
+		{on: Postgres, faults: []world.Fault{world.Partition}, perName: 3 * guards},
 		{on: MySQL, perName: 1},
 		{on: MySQL, faults: []world.Fault{Migration}, perName: 1},
 		{on: Kubernetes, faults: []world.Fault{world.Freeze}, perName: 1},
-		{on: Postgres, faults: []world.Fault{world.Freeze}, perName: 1},
+		{on: Postgres, perName: 1},
 	} {
 		g := newGame(&Play{On: tc.on, Guards: make([]Settings, guards)}, &memory{})
 		for _, fault := range tc.faults {
