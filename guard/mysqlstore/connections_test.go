@@ -27,6 +27,7 @@ type network struct {
 	open, dialed atomic.Int32
 	queries      atomic.Int32
 	dropped      atomic.Int32 // Connections up to this number never answer.
+	closed       atomic.Int32 // The server has closed the connections up to this number.
 }
 
 func (n *network) Open(string) (driver.Conn, error) {
@@ -47,6 +48,9 @@ type connection struct {
 func (c connection) Close() error { c.network.open.Add(-1); return nil }
 
 func (c connection) QueryContext(ctx context.Context, _ string, _ []driver.NamedValue) (driver.Rows, error) {
+	if c.number <= c.network.closed.Load() {
+		return nil, driver.ErrBadConn
+	}
 	c.network.queries.Add(1)
 	if time.Sleep(10 * time.Millisecond); c.number <= c.network.dropped.Load() {
 		<-ctx.Done()

@@ -36,8 +36,10 @@
 //
 // By default the server blocks a host after 100 broken handshakes in a row (max_connect_errors). So after a TLS error,
 // also one of a connector, logins pause for 0.5 s, and calls that need a connection get that error meanwhile. The pause
-// doubles up to two minutes, until a login succeeds. A store then breaks off 37 handshakes in an hour, besides those
-// that were under way at the start.
+// doubles up to two minutes, until a login succeeds. It starts over once when the store loses its last connection. So a
+// store breaks off fewer than 50 handshakes in an hour, besides those that were under way at the start. The server adds
+// up those of all stores and programs on a host. An error of a callback in a tls.Config counts as a TLS error only if
+// it comes from crypto/tls or crypto/x509.
 //
 // # Many processes on one name
 //

@@ -25,6 +25,7 @@ var (
 	full       = regexp.MustCompile(`^Error (1040|1203|1226)\b`)                                                                  // too many connections
 	mistyped   = regexp.MustCompile(`^Error (1064|1115|1229|1232|1238|1253|1273|1298)\b|^unknown collation|^this user requires `) // a parameter of the DSN
 	untrusted  = regexp.MustCompile(`x509: |does not support TLS|remote error: tls: (.*certificate|handshake failure)|tls: .*protocol version`)
+	anyTLS     = regexp.MustCompile(`\btls: `)
 	noTLS      = regexp.MustCompile(`^TLS requested but server does not support TLS$`)
 	hungUp     = regexp.MustCompile(`^(invalid|bad) connection$|^write tcp .*(broken pipe|connection reset by peer)$`)
 )
@@ -45,10 +46,14 @@ type connectorError struct{ error }
 
 func (e connectorError) Unwrap() error { return e.error }
 
-// failedHandshake reports whether the client or the server has rejected the other's certificate or TLS settings.
-func failedHandshake(err error) bool {
+// rejectsTLS reports whether the client or the server has rejected the other's certificate or TLS settings.
+func rejectsTLS(err error) bool {
 	return matches(untrusted, err) || errors.Is(err, errCertificate)
 }
+
+// brokeHandshake reports whether a login has failed in its TLS handshake. That includes errors which may pass by
+// themselves, as when a client reads its key and its certificate in the middle of their rotation.
+func brokeHandshake(err error) bool { return rejectsTLS(err) || matches(anyTLS, err) }
 
 // matches also examines the errors that err wraps, since a connector may add a text of its own.
 func matches(text *regexp.Regexp, err error) bool {
@@ -76,7 +81,7 @@ func (p *pool) classify(verb string, err error) error {
 		return unprepared(p.rights[verb], advice.MySQLGrant, err)
 	case matches(refused, err), matches(mistyped, err):
 		return p.refusal(err) // The other connections stay, since they may be the only ones that work.
-	case !p.access.Worked() && !errors.As(err, new(connectorError)) && failedHandshake(err):
+	case !p.access.Worked() && !errors.As(err, new(connectorError)) && rejectsTLS(err):
 		return p.refusal(err)
 	case matches(blocked, err):
 		return fmt.Errorf("a backup or a transaction has locked the table holdfast or a row of it: %w", err)

@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 )
 
 var errCertificate = errors.New("the server is up but closes each login, as it does when it rejects the TLS client certificate")
@@ -19,6 +21,11 @@ type logins struct {
 
 	// examining lets only one closed login be examined at a time, since that breaks off up to four more handshakes.
 	examining sync.Mutex
+}
+
+// steps returns what the store adds to the opening of each connection.
+func (l *logins) steps() safesql.Login {
+	return safesql.Login{Around: l.try, Setup: []string{limitLockWaits}}
 }
 
 // try calls login unless the last handshake has failed too recently. It then returns that error again.

@@ -8,7 +8,7 @@ import (
 
 // By default the server blocks a host, with all its programs, after 100 broken handshakes in a row, until an
 // administrator flushes its cache. The first pauses are short enough for a holder to outlast a rotation of
-// certificates. An hour has 37 pauses, which leaves room for the logins that fail together at the start.
+// certificates. An hour has fewer than 50 pauses, which leaves room for the logins that fail together at the start.
 //
 // Source: max_connect_errors, https://dev.mysql.com/doc/refman/8.4/en/host-cache.html
 const (
@@ -23,6 +23,8 @@ type handshakePause struct {
 	broken error // It is nil unless the last login has failed in its handshake.
 	length time.Duration
 	end    time.Time
+
+	mayStartOver bool // A login has succeeded since the last call of startOver.
 }
 
 // takeTurn returns the last error during a pause. After one it lets a single login retry, and begins the next pause.
@@ -45,14 +47,24 @@ func (p *handshakePause) note(err error, isRetry bool) {
 	defer p.mu.Unlock()
 	switch {
 	case err == nil:
-		p.broken, p.length = nil, 0
-	case failedHandshake(err):
+		p.broken, p.length, p.mayStartOver = nil, 0, true
+	case brokeHandshake(err):
 		if p.broken == nil {
 			p.beginLocked()
 		}
 		p.broken = err
 	case isRetry: // The server may be restarting with a new certificate, and it does not count this error.
 		p.broken = nil
+	}
+}
+
+// startOver is for a pool that has lost its last connection, so that its leases depend on the next login. The pause
+// may have grown unnoticed while that connection worked. Only the first call after a successful login has an effect.
+func (p *handshakePause) startOver() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mayStartOver {
+		p.mayStartOver, p.length, p.end = false, 0, time.Time{}
 	}
 }
 

@@ -47,6 +47,7 @@ func TestAnHourOfTLSErrorsStaysBelowTheServersLimit(t *testing.T) {
 		"remote error: tls: handshake failure",
 		"remote error: tls: protocol version not supported",
 		"tls: server selected unsupported protocol version 302",
+		"tls: private key does not match public key",
 		"TLS requested but server does not support TLS",
 	} {
 		cause := errors.New(text)
@@ -81,6 +82,23 @@ func TestTheRecoveryFromATLSErrorTakesNoLongerThanTheErrorOrTwoMinutes(t *testin
 			time.Sleep(2 * time.Minute) // The idle connection is closed.
 		}
 	})
+}
+
+// The pause grows unnoticed while the open connections work, and the server then drops them for its new certificate.
+func TestThePauseStartsOverWhenTheLastConnectionIsLost(t *testing.T) {
+	for _, stillExpired := range []time.Duration{0, 5 * time.Second, time.Hour} {
+		behindProxy(t, nil, func(t *testing.T, p *proxy, s *mysqlstore.Store) {
+			listAtOnce(t, s, 1)
+			p.err.Store(&errExpired)
+			keepListing(t, s, 2, 2*time.Second, 5*time.Minute)
+
+			p.closed.Store(p.dialed.Load())
+			keepListing(t, s, 1, time.Second, stillExpired)
+			assert.Less(t, p.dials.Load(), int32(50))
+			p.pass()
+			assert.Less(t, timeToRecover(t, s), min(stillExpired, 2*time.Minute)+time.Second, "after %v", stillExpired)
+		})
+	}
 }
 
 func TestAServerThatRestartsForANewCertificateIsFoundAtOnce(t *testing.T) {

@@ -47,18 +47,18 @@ var (
 // the work could take all connections of a shared one, and keep a lock from being renewed.
 func Open(driver, dsn string) (*Store, error) {
 	address := dsnAddress.FindStringSubmatch(dsn)
-	var tlsAddress string
+	logins := new(logins)
 	if address != nil && hasOwnTLS(dsn) {
-		tlsAddress = address[1]
+		logins.tlsAddress = address[1]
 	}
-	db, err := safesql.Open(driver, dsn, loginTo(tlsAddress))
+	db, err := safesql.Open(driver, dsn, logins.steps())
 	if err != nil {
 		if address == nil && slices.Contains(sql.Drivers(), driver) { // The driver may quote the password as an address.
 			err = errors.New("the DSN must have the form user:password@tcp(host:port)/database")
 		}
 		return nil, fmt.Errorf("%w: mysqlstore.Open: %w", guard.ErrInvalid, err)
 	}
-	s := newStore(db)
+	s := newStore(db, logins)
 	if address != nil {
 		s.address = address[1]
 	}
@@ -71,11 +71,6 @@ func hasOwnTLS(dsn string) bool {
 	return name != nil && !slices.Contains(builtInTLS, strings.ToLower(name[1]))
 }
 
-// loginTo returns how one store opens its connections. tlsAddress is empty unless it may present a client certificate there.
-func loginTo(tlsAddress string) safesql.Login {
-	return safesql.Login{Around: (&logins{tlsAddress: tlsAddress}).try, Setup: []string{limitLockWaits}}
-}
-
 // OpenConnector is like [Open], but has c make each connection, so c can supply a password that changes.
 // The Store never closes c. An error or panic of c is treated like one of the driver: a secret manager
 // that is down, for example, is an outage. So is any certificate error of c, since it may be about the
@@ -84,13 +79,14 @@ func OpenConnector(c driver.Connector) (*Store, error) {
 	if c == nil {
 		return nil, fmt.Errorf("%w: mysqlstore.OpenConnector: the connector is nil", guard.ErrInvalid)
 	}
-	s := newStore(safesql.OpenConnector(c, loginTo("")))
+	logins := new(logins)
+	s := newStore(safesql.OpenConnector(c, logins.steps()), logins)
 	s.table.connector = true
 	return s, nil
 }
 
-func newStore(db *sql.DB) *Store {
-	s := &Store{table: table{newPool(db)}}
+func newStore(db *sql.DB, logins *logins) *Store {
+	s := &Store{table: table{newPool(db, logins)}}
 	s.locks = cas.New(s.table)
 	return s
 }

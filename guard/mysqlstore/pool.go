@@ -35,6 +35,7 @@ type pool struct {
 	running  chan struct{} // It has one element for each statement in its first second.
 	narrowed atomic.Bool
 	redial   redial
+	logins   *logins
 
 	connector bool // The user's connector makes the connections.
 
@@ -43,9 +44,9 @@ type pool struct {
 	rights map[string]*storekit.Access
 }
 
-func newPool(db *sql.DB) *pool {
+func newPool(db *sql.DB, logins *logins) *pool {
 	db.SetConnMaxIdleTime(time.Minute) // Firewalls forget idle connections.
-	p := &pool{db: db, running: make(chan struct{}, connections)}
+	p := &pool{db: db, logins: logins, running: make(chan struct{}, connections)}
 	p.rights = map[string]*storekit.Access{"SELECT": {}, "INSERT": {}, "UPDATE": {}, "DELETE": {}}
 	p.life, p.end = context.WithCancel(untraced.Background)
 	p.widen()
@@ -166,6 +167,9 @@ func (p *pool) send(ctx context.Context, statement func(context.Context, *sql.Co
 // connect takes a connection from the pool.
 func (p *pool) connect(ctx context.Context) (*sql.Conn, error) {
 	conn, err := safesql.Conn(ctx, p.db)
+	if err != nil && p.db.Stats().OpenConnections == 0 {
+		p.logins.pause.startOver()
+	}
 	if p.connector && matches(untrusted, err) && !matches(noTLS, err) {
 		return nil, connectorError{err}
 	}
