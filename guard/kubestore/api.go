@@ -155,19 +155,28 @@ func (a *api) open(ctx context.Context, method, path string, body []byte) (io.Re
 		if status.code != http.StatusTooManyRequests {
 			return nil, at, a.explain(k, target, status)
 		}
-		k.notBefore.Store(new(time.Now().Add(a.pauseOf(k, res.Header))))
+		seconds, _ := strconv.ParseInt(res.Header.Get("Retry-After"), 10, 32)
+		asked := time.Duration(max(seconds, 1)) * time.Second
+		k.notBefore.Store(new(time.Now().Add(min(asked, a.maxPause(k)))))
+		if endsBy(ctx, time.Now().Add(asked)) { // The caller would otherwise take a long overload for silence.
+			return nil, reading{}, &statusError{code: http.StatusTooManyRequests}
+		}
 	}
 }
 
-// pauseOf returns how long a kind of request pauses after a 429 with that header.
-func (a *api) pauseOf(k *kind, header http.Header) time.Duration {
-	seconds, _ := strconv.ParseInt(header.Get("Retry-After"), 10, 32)
-	asked := time.Duration(max(seconds, 1)) * time.Second
+// maxPause returns how long a kind of request pauses at most after a 429.
+func (a *api) maxPause(k *kind) time.Duration {
 	switch k {
 	case &a.gets, &a.creates, &a.updates:
-		return min(asked, maxLockPause)
+		return maxLockPause
 	}
-	return min(asked, maxRetryAfter)
+	return maxRetryAfter
+}
+
+// endsBy reports whether ctx has a deadline that is not after at.
+func endsBy(ctx context.Context, at time.Time) bool {
+	deadline, ok := ctx.Deadline()
+	return ok && !at.Before(deadline)
 }
 
 // awaitTurn fails at once if ctx would end first, so that the caller learns the reason.
@@ -176,7 +185,7 @@ func (k *kind) awaitTurn(ctx context.Context) error {
 	if at == nil || !time.Now().Before(*at) {
 		return nil
 	}
-	if deadline, ok := ctx.Deadline(); ok && !at.Before(deadline) {
+	if endsBy(ctx, *at) {
 		return &statusError{code: http.StatusTooManyRequests}
 	}
 	select {

@@ -31,7 +31,7 @@ func TestNewRefusesBadArguments(t *testing.T) {
 
 func TestThrottledRequestIsRepeatedAfterRetryAfter(t *testing.T) {
 	for header, want := range map[string]time.Duration{
-		"1": time.Second, "2": 2 * time.Second, "32": 2 * time.Second, "": time.Second, "-1": time.Second,
+		"1": time.Second, "2": 2 * time.Second, "8": 2 * time.Second, "": time.Second, "-1": time.Second,
 	} {
 		withMock(t, func(m *mock) {
 			puts, start := 0, time.Now()
@@ -75,6 +75,26 @@ func TestOneThrottledRequestCostsNoLock(t *testing.T) {
 			assert.NoError(m, lock.Release(), method)
 		})
 	}
+}
+
+func TestAWaitThatEndsInALongOverloadReportsThe429(t *testing.T) {
+	withMock(t, func(m *mock) {
+		requests := 0
+		m.intercept = func(w http.ResponseWriter, _ *http.Request) bool {
+			requests++
+			w.Header().Set("Retry-After", "32")
+			return answer(w, http.StatusTooManyRequests, "")
+		}
+		locks, err := guard.New(m.store())
+		require.NoError(m, err)
+		_, err = guard.Acquire(m.Context(), locks.Name("controller").Wait(7*time.Second))
+		assert.ErrorIs(m, err, guard.ErrUnavailable)
+		assert.ErrorContains(m, err, "429")
+		m.mu.Lock()
+		assert.Equal(m, 4, requests, "one in 2 s")
+		m.mu.Unlock()
+		time.Sleep(time.Minute) // The last request has to end inside the bubble.
+	})
 }
 
 func TestThrottledListsPauseListsButNotRenewals(t *testing.T) {
