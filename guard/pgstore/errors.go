@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -15,11 +16,15 @@ import (
 
 const poolAdvice = "behind PgBouncer, locks need a separate pool: give them a database alias or a user of their own"
 
-const timeoutAdvice = "with several hosts, each has 2 s for a login unless the URL sets connect_timeout"
+const timeoutAdvice = "with several hosts, each has 2 s for a login unless the URL sets connect_timeout; " + poolAdvice
 
 var (
 	errSilent = fmt.Errorf("%w (%s)", storekit.ErrSilent, poolAdvice)
 	errStale  = errors.New("the connection is of no use any more")
+
+	// errBadURL replaces the syntax errors of lib/pq, which quote the password.
+	errBadURL = errors.New("the driver cannot parse the URL or connection string; check its scheme, escape the password, " +
+		"and give lib/pq the ports of several hosts as ?port=")
 )
 
 // SQLSTATEs, which the errors of pgx and of lib/pq both have a method for.
@@ -69,7 +74,7 @@ var badParameter = []string{"42704", "22023", "55P02", "42601"}
 var badSetup = []string{
 	"no such database", "unsupported startup parameter", "SSL required", // PgBouncer
 	"cannot parse `", "server refused TLS connection", // pgx
-	"wrong value for", "unsupported sslmode", "in connection info string", "SSL is not enabled on the server", // lib/pq
+	"wrong value for", "unsupported sslmode", "SSL is not enabled on the server", // lib/pq
 	"x509: certificate signed by unknown authority", "x509: certificate is valid for", "x509: cannot validate certificate for",
 	"x509: certificate is not valid for any names", "x509: certificate relies on legacy Common Name",
 }
@@ -110,6 +115,14 @@ func notReady(err error) bool {
 	}
 	code := sqlState(err)
 	return code == tooManyConnections || code == cannotConnectNow
+}
+
+// isBadURL reports whether lib/pq has found a syntax error. It takes a URL with another scheme for a list of keywords.
+func isBadURL(err error) bool {
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		return e.Op == "parse"
+	}
+	return strings.Contains(err.Error(), "in connection info string")
 }
 
 // timedOut reports whether any attempt to connect has run out of time. pgx limits it by a context, and lib/pq by its socket.
@@ -156,6 +169,8 @@ func (s *Store) explain(ctx context.Context, access *storekit.Access, err error)
 		s.login.Accepted()
 		return nil
 	case unsent != nil && s.connector && !ofDriver(err) && ctx.Err() == nil:
+	case unsent != nil && isBadURL(err):
+		return s.setupError(errBadURL)
 	case refusesLogin(err, unsent != nil):
 		return s.login.Refused(err)
 	case code == insufficientPrivilege && unsent == nil:

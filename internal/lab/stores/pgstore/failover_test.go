@@ -2,6 +2,7 @@ package pgstore_test
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"net/url"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/pgstore"
 	"github.com/holdfast-go/holdfast/internal/testenv/postgres"
 	"github.com/holdfast-go/holdfast/internal/testenv/proc"
+	"github.com/holdfast-go/holdfast/retry"
 )
 
 // standby starts a server that follows the one at dsn, and returns its address.
@@ -106,6 +108,21 @@ func TestALoginThatIsTooSlowForAListOfHostsNamesTheLimit(t *testing.T) {
 		_, err = newStore(t, driver, hostList(silentHost(t))+" connect_timeout=1").Acquire(t.Context(), request("x"))
 		require.ErrorIs(t, err, guard.ErrUnavailable, driver)
 		assert.NotContains(t, err.Error(), "several hosts", driver)
+	}
+}
+
+// The errors of lib/pq quote what it cannot parse.
+func TestAURLThatLibPqCannotParseFailsAtOnceWithoutItsPassword(t *testing.T) {
+	t.Parallel()
+	for _, dsn := range []string{
+		"postgres://app:hush@127.0.0.1:1,127.0.0.1/shop", "postgres://app:hush%zz@127.0.0.1:1/shop", "postgres://app:hush/hush@127.0.0.1:1/shop",
+		"postgre://app:hush@127.0.0.1:1/shop", "host=127.0.0.1 port=1 password=a hush",
+	} {
+		s := newStore(t, "postgres", dsn)
+		_, err := s.Acquire(t.Context(), request("x"))
+		require.ErrorContains(t, err, "cannot parse the URL", dsn)
+		assert.True(t, retry.IsPermanent(err), dsn)
+		assert.NotContains(t, fmt.Sprint(err, s.Check(t.Context()), s.Address()), "hush")
 	}
 }
 
