@@ -13,7 +13,6 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"regexp"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
@@ -75,9 +74,6 @@ func mysqlDriver(config mysql.Config, a Address) *sqlDriver {
 	return &sqlDriver{a.Secret(), connect, func(err error) bool { return errors.Is(err, &mysql.MySQLError{Number: accessDenied}) }}
 }
 
-// noCommonTLS matches the errors of a handshake in which the two sides share no version or no cipher.
-var noCommonTLS = regexp.MustCompile(`tls: (handshake failure|.*protocol version)`)
-
 // adviseOnMySQLTLS adds advice to the error of a login, which may be nil, if the cause is a TLS setting.
 func adviseOnMySQLTLS(a Address, err error) error {
 	const secureTransportRequired = 3159
@@ -89,7 +85,7 @@ func adviseOnMySQLTLS(a Address, err error) error {
 		return fmt.Errorf("%w: %w", namelessAdvice(a), err)
 	case errors.Is(err, &mysql.MySQLError{Number: secureTransportRequired}):
 		return fmt.Errorf("%w: %w", advice.MySQLNeedsTLS, err)
-	case a.Query.Get("tls") == "preferred" && noCommonTLS.MatchString(err.Error()):
+	case a.Query.Get("tls") == "preferred" && strings.Contains(err.Error(), "tls: "): // Package tls has no types for most errors.
 		return fmt.Errorf("%w: %w", advice.MySQLOldTLS, err)
 	}
 	return err
