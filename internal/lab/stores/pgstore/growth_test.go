@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/testenv/proc"
 )
 
 func number(t *testing.T, db *sql.DB, query string, args ...any) (n int) {
@@ -72,7 +73,7 @@ func TestSharedLocksAreNotCompiledInALargeTable(t *testing.T) {
 	dsn := start(t, "autovacuum=off", "shared_preload_libraries=pg_stat_statements", "pg_stat_statements.track=all")
 	db := open(t, dsn)
 	if number(t, db, "SELECT (pg_jit_available() AND current_setting('server_version_num')::int >= 150000)::int") == 0 {
-		t.Skip("this server has no JIT, or does not count its use")
+		proc.Check(t, fmt.Errorf("%w: a PostgreSQL 15 or newer with JIT, since older ones do not count its use", proc.ErrMissing))
 	}
 	execute(t, db, `CREATE EXTENSION pg_stat_statements;
 		INSERT INTO holdfast (name, expires) SELECT md5(i::text), holdfast_now() FROM generate_series(1, 1000) i;
