@@ -16,7 +16,7 @@
 // PGREQUIRESSL, are ignored with a warning, and so are REDISCLI_AUTH and MYSQL_PWD. Unless the URL sets
 // default_query_exec_mode, the command prepares no statements, so it works behind PgBouncer.
 //
-// Like their own clients, the command uses TLS over TCP if PostgreSQL or MySQL offers it, and verifies nothing. With
+// By default the command uses TLS over TCP if PostgreSQL or MySQL offers it, and verifies no certificate. With
 // certificate files, PostgreSQL defaults to verify-full and MySQL to VERIFY_IDENTITY. The certificates that MySQL
 // generates name no host, so use ?ssl-mode=VERIFY_CA for them. The certificate of a Sentinel or a Cluster node must name
 // either the host in the URL, or the address that Redis reports for that node.

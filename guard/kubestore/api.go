@@ -158,7 +158,8 @@ func (a *api) open(ctx context.Context, method, path string, body []byte) (io.Re
 		seconds, _ := strconv.ParseInt(res.Header.Get("Retry-After"), 10, 32)
 		asked := time.Duration(max(seconds, 1)) * time.Second
 		k.notBefore.Store(new(time.Now().Add(min(asked, a.maxPause(k)))))
-		if endsBy(ctx, time.Now().Add(asked)) { // The caller would otherwise take a long overload for silence.
+		// Repeating the request until the deadline would hide the 429, and report that the server did not answer.
+		if endsBy(ctx, time.Now().Add(asked)) {
 			return nil, reading{}, &statusError{code: http.StatusTooManyRequests}
 		}
 	}

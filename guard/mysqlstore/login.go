@@ -28,7 +28,7 @@ func (l *logins) steps() safesql.Login {
 	return safesql.Login{Around: l.try, Setup: []string{limitLockWaits}}
 }
 
-// try calls login unless the last handshake has failed too recently. It then returns that error again.
+// try calls login unless logins pause. During a pause it returns the error of the last handshake.
 func (l *logins) try(ctx context.Context, login func() error) error {
 	isRetry, err := l.pause.takeTurn()
 	if err != nil {

@@ -16,8 +16,8 @@ const (
 	maxHandshakePause   = 2 * time.Minute
 )
 
-// handshakePause doubles the time between logins while their TLS handshakes fail. Only a login that succeeds
-// resets it, as on the server. A statement that succeeds on an older connection does not.
+// handshakePause doubles the time between logins while their TLS handshakes fail. A login that succeeds resets
+// the pause, as it resets the server's count. A statement that succeeds on an older connection resets neither.
 type handshakePause struct {
 	mu     sync.Mutex
 	broken error // It is nil unless the last login has failed in its handshake.
@@ -27,7 +27,8 @@ type handshakePause struct {
 	mayStartOver bool // A login has succeeded since the last call of startOver.
 }
 
-// takeTurn returns the last error during a pause. After one it lets a single login retry, and begins the next pause.
+// takeTurn returns the last error during a pause. When the pause is over, it lets a single login retry,
+// and begins the next pause.
 func (p *handshakePause) takeTurn() (isRetry bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -58,8 +59,8 @@ func (p *handshakePause) note(err error, isRetry bool) {
 	}
 }
 
-// startOver is for a pool that has lost its last connection, so that its leases depend on the next login. The pause
-// may have grown unnoticed while that connection worked. Only the first call after a successful login has an effect.
+// startOver ends the pause and resets its length. The pool calls it when it has lost its last connection, because the
+// pause may have grown unnoticed while that connection worked. Only the first call after a successful login has an effect.
 func (p *handshakePause) startOver() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

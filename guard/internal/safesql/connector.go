@@ -28,6 +28,7 @@ type DialError struct {
 	err   error
 }
 
+// Error returns the text of the driver's error.
 func (e *DialError) Error() string { return e.err.Error() }
 
 // Unwrap returns the error of the driver.

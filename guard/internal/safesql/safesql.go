@@ -22,7 +22,7 @@ type Login struct {
 	// all. It returns nil if and only if its last call has succeeded.
 	Around func(ctx context.Context, login func() error) error
 
-	// Setup has the statements that a new connection runs first. It is used even if the server rejects them.
+	// Setup has the statements that a new connection runs first. The connection is used even if the server rejects them.
 	Setup []string
 }
 
