@@ -57,8 +57,9 @@
 // statement that is in flight on a silent connection ends then, or after 10 s if the others work.
 //
 // A login has 12 s, whatever its caller's deadline is, and its connection serves the next call. While logins
-// take more than 3 s, the store tries another every 3 s, in case they lead to a machine that is off. After one
-// has run out of time, it tries one with a limit of three minutes, in case all are that slow.
+// take more than 3 s, the store tries another every 3 s, in case they lead to a machine that is off. If that one
+// succeeds, the store gives up the slow ones and starts them again. After a login has run out of time, the store
+// tries one with a limit of three minutes, in case all are that slow.
 //
 // [migration and operation]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/postgresql.md
 // [guarantees]: https://github.com/holdfast-go/holdfast/blob/main/docs/guarantees.md

@@ -46,7 +46,8 @@ type connector struct {
 	closed chan struct{}
 
 	shortSpare, longSpare chan struct{} // Each has one element during such a dial.
-	late                  chan dialed   // It carries the connection of a long spare.
+	spares                chan dialed   // It carries their connections.
+	overtaken             chan struct{} // Overdue dials receive from it.
 }
 
 func newConnector(plain *sql.DB, login Login) connector {
@@ -55,7 +56,8 @@ func newConnector(plain *sql.DB, login Login) connector {
 	}
 	return connector{
 		plain: plain, login: login, closed: make(chan struct{}),
-		shortSpare: make(chan struct{}, 1), longSpare: make(chan struct{}, 1), late: make(chan dialed),
+		shortSpare: make(chan struct{}, 1), longSpare: make(chan struct{}, 1),
+		spares: make(chan dialed), overtaken: make(chan struct{}),
 	}
 }
 
@@ -94,21 +96,29 @@ func (c connector) connect(ctx context.Context) (driver.Conn, error) {
 	defer cancel()
 	outcomes := make(chan dialed)
 	go func() { offer(ctx, outcomes, c.dial(ctx)) }()
-	overdue := time.AfterFunc(overdueAfter, func() { c.dialShortSpares(ctx, outcomes) })
-	defer overdue.Stop()
-
-	select {
-	case first := <-outcomes:
-		// A socket can report the deadline before ctx does.
-		timedOut := first.err != nil && !time.Now().Before(deadline)
-		if !timedOut {
-			return first.conn, first.err
+	overdue := time.After(overdueAfter)
+	var spareTurn, overtaken chan struct{} // They are nil until the dial is overdue.
+	for ctx.Err() == nil {
+		select {
+		case first := <-outcomes:
+			// A socket can report the deadline before ctx does.
+			timedOut := first.err != nil && !time.Now().Before(deadline)
+			if !timedOut {
+				return first.conn, first.err
+			}
+			cancel()
+		case <-overdue:
+			spareTurn, overtaken = c.shortSpare, c.overtaken
+		case spareTurn <- struct{}{}:
+			go c.dialShortSpare(ctx)
+		case spare := <-c.spares:
+			return spare.conn, nil
+		case <-overtaken:
+			return nil, errOvertaken
+		case <-c.closed:
+			return nil, errClosed
+		case <-ctx.Done():
 		}
-	case spare := <-c.late:
-		return spare.conn, nil
-	case <-c.closed:
-		return nil, errClosed
-	case <-ctx.Done():
 	}
 	go c.dialLongSpare(ctx)
 	return nil, errNoConnection

@@ -125,7 +125,7 @@ func TestADialThatHangsEndsAfterTwelveSeconds(t *testing.T) {
 			require.EqualError(t, err, "no connection within 12s")
 			require.NotErrorIs(t, err, context.DeadlineExceeded)
 			if !ignoresContext {
-				time.Sleep(time.Millisecond)
+				time.Sleep(3*time.Second + time.Millisecond) // A short spare gets its full time.
 				_, dialing, _ := l.counts()
 				assert.Equal(t, 1, dialing, "only the long spare")
 				time.Sleep(3 * time.Minute)

@@ -2,12 +2,14 @@ package safesql
 
 import (
 	"context"
-	"sync"
+	"database/sql/driver"
+	"fmt"
 	"time"
 )
 
 // A dial without an answer may lead to a machine that is off, or may only be slow, and no single time limit suits
-// both. So a connector makes two kinds of spare dials, one of each at a time. Their errors are dropped.
+// both. So a connector makes two kinds of spare dials, one of each at a time. Any call of Connect can take their
+// connections, and their errors are dropped.
 
 const (
 	// SpareDials is how many dials a database makes beyond its limit of open connections.
@@ -23,34 +25,48 @@ const (
 	longLimit = 3 * time.Minute
 )
 
-// dialShortSpares races an overdue dial until ctx ends. Otherwise dials to a machine that is off would keep
-// their places in the pool long after a failover.
+// errOvertaken makes database/sql take an idle connection or dial again, unless the caller has left.
+var errOvertaken = fmt.Errorf("a later login has overtaken this one: %w", driver.ErrBadConn)
+
+// dialShortSpare finds out whether a new dial does better than the overdue ones, and ends them all if it does. Otherwise
+// dials to a machine that is off would keep their places in the pool long after a failover.
 //
-// All overdue dials take turns. Only a spare that succeeds ends its turn early, so a server that is slow
-// gets one more login in 3 s.
-func (c connector) dialShortSpares(ctx context.Context, outcomes chan<- dialed) {
-	for ctx.Err() == nil {
-		select {
-		case c.shortSpare <- struct{}{}:
-		case <-ctx.Done():
+// Its caller has taken the turn. Only a spare that succeeds ends its turn early, so a server that is slow gets one
+// more login in 3 s.
+func (c connector) dialShortSpare(ctx context.Context) {
+	defer func() { <-c.shortSpare }()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), overdueAfter)
+	defer cancel()
+	go func() {
+		spare := c.dial(ctx)
+		if spare.err != nil {
 			return
 		}
-		passTurn := sync.OnceFunc(func() { <-c.shortSpare })
-		time.AfterFunc(overdueAfter, passTurn)
-		turn, cancel := context.WithTimeout(ctx, overdueAfter)
-		go func() {
-			if spare := c.dial(turn); spare.err == nil {
-				passTurn()
-				offer(ctx, outcomes, spare)
-			}
-		}()
-		<-turn.Done()
-		cancel()
+		defer cancel()
+		wasQuick := ctx.Err() == nil // A driver may ignore its context.
+		offer(ctx, c.spares, spare)
+		if wasQuick {
+			c.endOverdueDials()
+		}
+	}()
+	select {
+	case <-ctx.Done():
+	case <-c.closed:
+	}
+}
+
+func (c connector) endOverdueDials() {
+	for {
+		select {
+		case c.overtaken <- struct{}{}:
+		default:
+			return
+		}
 	}
 }
 
 // dialLongSpare follows a dial that has run out of time. Otherwise a server could never be reached if each login
-// takes longer than [ConnectLimit], as behind a first host that is off. Any call of Connect can take its connection.
+// takes longer than [ConnectLimit], as behind a first host that is off.
 func (c connector) dialLongSpare(ctx context.Context) {
 	select {
 	case c.longSpare <- struct{}{}:
@@ -64,7 +80,7 @@ func (c connector) dialLongSpare(ctx context.Context) {
 		defer cancel()
 		if spare := c.dial(ctx); spare.err == nil {
 			defer time.AfterFunc(ConnectLimit, cancel).Stop() // A connection that nobody takes is closed.
-			offer(ctx, c.late, spare)
+			offer(ctx, c.spares, spare)
 		}
 	}()
 	select {
