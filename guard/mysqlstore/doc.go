@@ -31,8 +31,9 @@
 // connection, it dials ten times a second, and the calls that are waiting share the errors.
 //
 // A login has 12 s, whatever its caller's deadline is, and its connection serves the next call. While logins
-// take more than 3 s, the store tries another every 3 s, in case they lead to a machine that is off. After one
-// has run out of time, it tries one with a limit of three minutes, in case all are that slow.
+// take more than 3 s, the store tries another every 3 s, in case they lead to a machine that is off. If that one
+// succeeds, the store gives up the slow ones and starts them again. After a login has run out of time, the store
+// tries one with a limit of three minutes, in case all are that slow.
 //
 // By default the server blocks a host after 100 broken handshakes in a row (max_connect_errors). So after a TLS error,
 // also one of a connector, logins pause for 0.5 s, and calls that need a connection get that error meanwhile. The pause

@@ -12,27 +12,22 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-go/holdfast/guard/internal/cas"
 	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
-
-const connections = 16
 
 // limitLockWaits has the server end a statement before the store gives up on it. MySQL does not notice
 // that the client of a waiting statement has left, so each abandoned one would keep its session. The
 // limits are in seconds and apply to each wait; two waits fit into [storekit.CallLimit].
 const limitLockWaits = `SET SESSION lock_wait_timeout = 4, SESSION innodb_lock_wait_timeout = 4`
 
-var errUnwanted = errors.New("nobody waits for this read any more")
-
 // pool runs statements and classifies their errors.
 type pool struct {
 	db       *sql.DB
 	life     context.Context
 	end      context.CancelFunc
-	running  chan struct{} // It has one element for each statement in its first second.
+	queue    queue
 	narrowed atomic.Bool
 	redial   redial
 	logins   *logins
@@ -46,7 +41,7 @@ type pool struct {
 
 func newPool(db *sql.DB, logins *logins) *pool {
 	db.SetConnMaxIdleTime(time.Minute) // Firewalls forget idle connections.
-	p := &pool{db: db, logins: logins, running: make(chan struct{}, connections)}
+	p := &pool{db: db, logins: logins, queue: newQueue()}
 	p.rights = map[string]*storekit.Access{"SELECT": {}, "INSERT": {}, "UPDATE": {}, "DELETE": {}}
 	p.life, p.end = context.WithCancel(untraced.Background)
 	p.widen()
@@ -66,10 +61,10 @@ func (p *pool) dropIdle() {
 	p.db.SetMaxIdleConns(connections)
 }
 
-// widen leaves room to replace the connections, since a dead one stays in use until its deadline.
+// widen leaves it to p.queue to make statements wait.
 func (p *pool) widen() {
 	p.narrowed.Store(false)
-	p.db.SetMaxOpenConns(2*connections - safesql.SpareDials)
+	p.db.SetMaxOpenConns(maxStatements)
 	p.db.SetMaxIdleConns(connections)
 }
 
@@ -86,17 +81,16 @@ func (p *pool) narrow() bool {
 // run returns when ctx ends, but a statement that has been sent goes on and keeps its connection. To
 // cancel it would free a slot in the pool while the server still has the session.
 func (p *pool) run(ctx context.Context, verb string, statement func(context.Context, *sql.Conn) error) error {
-	// The pause comes first, since statements that spent it in running would build up a backlog.
+	// The pause comes first, since statements that spent it in their places would build up a backlog.
 	if err := p.redial.await(ctx, p.hasIdle); err != nil {
 		return p.classify(verb, err)
 	}
-	if err := p.enter(ctx); err != nil {
+	leave, err := p.queue.enter(ctx)
+	if err != nil {
 		return err
 	}
-	err := storekit.Await(ctx, func() error {
-		leave := sync.OnceFunc(func() { <-p.running })
+	err = storekit.Await(ctx, func() error {
 		defer leave()
-		defer time.AfterFunc(time.Second, leave).Stop()
 		err := p.sendOrShare(ctx, statement)
 		if dial, failed := errors.AsType[*safesql.DialError](err); failed {
 			p.redial.fail(dial.Began, err)
@@ -107,29 +101,6 @@ func (p *pool) run(ctx context.Context, verb string, statement func(context.Cont
 		return ctx.Err()
 	}
 	return err
-}
-
-// enter waits for a slot in p.running. A read that had to wait is dropped if its callers have left meanwhile,
-// so that a slow or silent server gets no backlog of abandoned reads.
-func (p *pool) enter(ctx context.Context) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	select {
-	case p.running <- struct{}{}:
-		return nil
-	default:
-	}
-	select {
-	case p.running <- struct{}{}:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	if cas.Unwanted(ctx) {
-		<-p.running
-		return errUnwanted
-	}
-	return nil
 }
 
 // sendOrShare is send, but at the server's limit of connections the statement waits for an open one.
