@@ -23,3 +23,10 @@ func TestOnlyASeedRepeatsTheDraws(t *testing.T) {
 	assert.NotEqual(t, first, other)
 	assert.NotEqual(t, afterFirst, afterAgain)
 }
+
+func TestLongestDrawsTheLastDurationBelowTheLimit(t *testing.T) {
+	restore := jitter.Longest()
+	assert.Equal(t, time.Hour-1, jitter.Below(time.Hour))
+	restore()
+	assert.Less(t, jitter.Below(time.Hour), time.Hour-1)
+}
