@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/jitter"
 )
 
 func TestRenewalEveryThirdOfTheTTL(t *testing.T) {
@@ -151,5 +152,41 @@ func TestAStoreThatIsBackHalfASecondBeforeTheEndRenewsTheLease(t *testing.T) {
 			time.Sleep(time.Minute)
 			require.NoError(t, lock.Release())
 		})
+	}
+}
+
+// After an outage a Redlock lets one renewal probe its nodes and fails the others. Their next attempts may meet dead
+// connections, and fail after the node limit.
+func TestAStoreThatIsBackAfterThirteenSecondsHasTimeForTwoMoreFailures(t *testing.T) {
+	defer jitter.Longest()()
+	for outage := 10 * time.Second; outage <= 13*time.Second; outage += 100 * time.Millisecond {
+		for firstFailure := time.Duration(0); firstFailure < 3*time.Second; firstFailure += 250 * time.Millisecond {
+			bubble(t, func(t *testing.T) {
+				store := newFaults()
+				var back time.Time
+				failures := []time.Duration{0, time.Second}
+				store.renew = func(ctx context.Context, l guard.Lease) (guard.Lease, error) {
+					switch {
+					case back.IsZero():
+						back = time.Now().Add(outage)
+						time.Sleep(firstFailure)
+					case time.Now().Before(back):
+					case len(failures) > 0:
+						time.Sleep(failures[0])
+						failures = failures[1:]
+					case time.Since(back) > 10*time.Second:
+						return store.Store.Renew(ctx, l)
+					default:
+						time.Sleep(500 * time.Millisecond) // a new connection
+						return store.Store.Renew(ctx, l)
+					}
+					return guard.Lease{}, broken()
+				}
+				lock, err := guard.Acquire(t.Context(), newGuard(t, store).Name("x"))
+				require.NoError(t, err)
+				time.Sleep(time.Minute)
+				require.NoError(t, lock.Release(), "an outage of %v whose first failure takes %v", outage, firstFailure)
+			})
+		}
 	}
 }

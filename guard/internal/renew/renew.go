@@ -227,10 +227,10 @@ func (l *Lease) answered(q *request, t Term, over bool, err error) {
 	}
 }
 
-// pause doubles from 50 ms to a tenth of the TTL, with jitter. It shrinks again towards the end of the
-// lease, so that a store which is back by then is still asked.
+// pause doubles from 100 ms to a tenth of the TTL, with jitter. It shrinks again towards the end of the
+// lease, so that a store which is back by then is still asked, and has time for attempts that meet dead connections.
 func pause(ttl, left time.Duration, failures int) time.Duration {
-	longest := min(ttl/10, max(left/2, ttl/100))
-	d := min(50*time.Millisecond<<min(failures-1, 10), max(longest, time.Millisecond))
+	longest := min(ttl/10, max(left/3, ttl/100))
+	d := min(100*time.Millisecond<<min(failures-1, 10), max(longest, time.Millisecond))
 	return d*3/4 + jitter.Below(d/4+1)
 }
