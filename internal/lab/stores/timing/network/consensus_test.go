@@ -4,6 +4,7 @@ import (
 	"io"
 	"log"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
@@ -23,12 +24,14 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/zookeeper"
 )
 
-// startEtcd has three links to one node stand for three nodes.
-func startEtcd(t *testing.T) server {
+type etcdSetup struct{ endpoints int }
+
+// start has several links to one node stand for as many nodes.
+func (setup etcdSetup) start(t *testing.T) server {
 	s := proc.Use(t, etcd.Spec())
 	return server{process: s, failOver: (*network).loseHostInUse, open: func(t *testing.T, n *network) guard.Store {
 		var endpoints []string
-		for _, address := range n.to(s.Addr(), s.Addr(), s.Addr()) {
+		for _, address := range n.to(slices.Repeat([]string{s.Addr()}, setup.endpoints)...) {
 			endpoints = append(endpoints, "http://"+address)
 		}
 		client, err := clientv3.New(clientv3.Config{

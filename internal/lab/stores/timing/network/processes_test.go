@@ -17,8 +17,12 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/link"
 )
 
-// observeFor is longer than the default TTL, so a lease that lasts has been renewed since the trouble began.
-const observeFor = 33 * time.Second
+const (
+	defaultTTL = 30 * time.Second
+
+	// observeFor is longer than the TTL, so a lease that lasts has been renewed since the trouble began.
+	observeFor = defaultTTL + 3*time.Second
+)
 
 // observer is called when the trouble has begun. For a holder, figure is the least time that a lease had
 // left. For the others it is the time until their call succeeded.
@@ -39,6 +43,7 @@ var processes = []process{
 	{name: "1 lease", holds: true, prepare: func(c *client) observer { return c.hold(1) }},
 	{name: "1 lease of a quiet process", holds: true, quiet: true, prepare: func(c *client) observer { return c.hold(1) }},
 	{name: "1 lease of a busy process", holds: true, prepare: (*client).holdWhileBusy},
+	{name: "20 leases that are due in turn", holds: true, prepare: (*client).holdInTurn},
 	{name: "waiter", prepare: (*client).wait},
 	{name: "new call", prepare: (*client).call},
 	{name: "new call of a quiet process", quiet: true, prepare: (*client).call},
@@ -55,6 +60,9 @@ type client struct {
 	server server
 	guard  *guard.Guard
 	id     string // It keeps the names apart from those of other clients.
+
+	leases []*guard.Lock
+	apart  time.Duration // from the renewal of one lease to that of the next
 }
 
 func newClient(t *testing.T, s server, n *network) *client {
@@ -66,7 +74,7 @@ func newClient(t *testing.T, s server, n *network) *client {
 		_ = g.Close(ctx) // The cell has its verdict, so it need not wait for the releases.
 	})
 	for {
-		c := &client{t, s, g, rand.Text()[:8]}
+		c := &client{t: t, server: s, guard: g, id: rand.Text()[:8]}
 		if s.affects == nil || s.affects(c.name(0)) {
 			return c
 		}
@@ -92,6 +100,42 @@ func fillPools(t *testing.T, n *network, clients []*client) {
 // name returns one of the client's names. The one with the number 0 is on the shard that fails over.
 func (c *client) name(number int) guard.Name { return c.guard.Name(c.id, fmt.Sprint(number)) }
 
+// renewAtOnce starts the renewal of all leases, which then have the same age.
+func (c *client) renewAtOnce(renewals *sync.WaitGroup) {
+	for _, l := range c.leases {
+		renewals.Go(func() { assert.NoError(c.t, l.Extend(c.t.Context())) })
+	}
+}
+
+// spreadRenewals renews all leases but the first one again, each c.apart after the one before it.
+func (c *client) spreadRenewals() {
+	if c.apart == 0 {
+		return
+	}
+	ticker := time.NewTicker(c.apart)
+	defer ticker.Stop()
+	for _, l := range c.leases[1:] {
+		<-ticker.C
+		assert.NoError(c.t, l.Extend(c.t.Context()))
+	}
+}
+
+// requireNoRenewalSince makes sure that the first lease meets the trouble at its worst moment.
+func (c *client) requireNoRenewalSince(renewed time.Time) {
+	if len(c.leases) > 0 {
+		require.WithinDuration(c.t, guard.Until(renewed, defaultTTL), c.leases[0].Until(), lead, "the trouble is late")
+	}
+}
+
+// hearFromServerAt gets an answer on each connection, since the client of etcd takes turns with its three.
+func (c *client) hearFromServerAt(at time.Time) {
+	time.Sleep(time.Until(at))
+	for range 3 {
+		_, _, err := guard.Holder(c.t.Context(), c.name(0))
+		assert.NoError(c.t, err)
+	}
+}
+
 func nothing(context.Context) error { return nil }
 
 // do takes a lock without a limit that the Guard could see.
@@ -112,6 +156,7 @@ func (c *client) hold(count int) observer {
 	}
 	all.Wait()
 	require.NoError(c.t, errors.Join(errs...))
+	c.leases = locks
 
 	return func() (time.Duration, error) {
 		least := time.Hour
@@ -125,6 +170,12 @@ func (c *client) hold(count int) observer {
 		}
 		return least, nil
 	}
+}
+
+// holdInTurn has a renewal due every half second, so its dials begin and time out one after the other.
+func (c *client) holdInTurn() observer {
+	c.apart = 500 * time.Millisecond
+	return c.hold(20)
 }
 
 // holdWhileBusy also makes ten calls a second, which wait as long as a route does. They compete with the

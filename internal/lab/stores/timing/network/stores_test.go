@@ -3,7 +3,9 @@ package network_test
 import (
 	"os"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -43,6 +45,7 @@ var rows = []row{
 	},
 	{name: "Cluster", pkg: "redisstore", heading: "Cluster", start: startCluster, failsOver: true, limitsDial: true, findsPrimary: true},
 	{name: "Redlock", pkg: "redlock", heading: "Redlock", start: startRedlock, failsOver: true, limitsDial: true},
+	{name: "Redlock with TLS", pkg: "redlock", heading: "Redlock with TLS", start: startRedlockWithTLS, failsOver: true, limitsDial: true},
 	{name: "pgx", pkg: "pgstore", heading: "PostgreSQL", start: postgresSetup{driver: "pgx"}.start},
 	{name: "pgx with two hosts", pkg: "pgstore", heading: "PostgreSQL", start: postgresSetup{driver: "pgx", twoHosts: true}.start, failsOver: true},
 	{name: "pgx with Listen", pkg: "pgstore", heading: "PostgreSQL", start: postgresSetup{driver: "pgx", listen: true}.start},
@@ -50,9 +53,38 @@ var rows = []row{
 	{name: "pq", pkg: "pgstore", heading: "PostgreSQL", start: postgresSetup{driver: "postgres"}.start},
 	{name: "MariaDB", pkg: "mysqlstore", heading: "MySQL, MariaDB", start: mysqlSetup{mysqlserver.MariaDB}.start},
 	{name: "MySQL", pkg: "mysqlstore", heading: "MySQL, MariaDB", start: mysqlSetup{mysqlserver.MySQL}.start},
-	{name: "etcd", pkg: "etcdstore", heading: "etcd", start: startEtcd, failsOver: true},
+	{name: "etcd", pkg: "etcdstore", heading: "etcd", start: etcdSetup{endpoints: 3}.start, failsOver: true},
+	{name: "etcd with one endpoint", pkg: "etcdstore", heading: "etcd", start: etcdSetup{endpoints: 1}.start},
 	{name: "ZooKeeper", pkg: "zkstore", heading: "ZooKeeper", start: startZooKeeper, failsOver: true, limitsDial: true},
 	{name: "Kubernetes", pkg: "kubestore", heading: "Kubernetes", start: startKubernetes, cellsAtOnce: 4},
+}
+
+// limitsHeading returns its column in the manual's table of a holder's limits.
+func (r row) limitsHeading() string {
+	switch {
+	case r.pkg == "redisstore", r.pkg == "redlock":
+		return "Redis, Redlock"
+	case r.pkg == "pgstore" && r.failsOver:
+		return "PostgreSQL with several hosts"
+	}
+	return r.heading
+}
+
+// silence returns the length of the trouble Silent. The client of etcd waits longer than others for a dial that hangs.
+func (r row) silence() time.Duration {
+	if r.pkg == "etcdstore" {
+		return 11 * time.Second
+	}
+	return 13 * time.Second
+}
+
+// distantLogin returns the time of a login after an outage, as with TLS across a round trip of 70 ms. Behind Sentinel a
+// client needs about seven of them in a row.
+func (r row) distantLogin() time.Duration {
+	if strings.HasPrefix(r.heading, "Sentinel") {
+		return 100 * time.Millisecond
+	}
+	return 400 * time.Millisecond
 }
 
 // A new package counts as a store with a server until it is listed here.

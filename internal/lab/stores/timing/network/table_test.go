@@ -3,12 +3,12 @@
 // as long as the table in docs/stores.md says.
 //
 // The [rows] of the table are the stores, and its columns are the [troubles]. In each cell several
-// [processes] meet the trouble just before their leases are due for renewal, which is the worst moment.
+// [processes] meet the trouble just before the latest moment at which their leases can be renewed.
 // A row takes a minute or two. This runs one, and prints its figures:
 //
 //	HOLDFAST_TEST_LONG=1 go test -C internal/lab -count=1 -v ./stores/timing/network -run '/^MariaDB$'
 //
-// For all rows, replace -run with -timeout 15m.
+// For all rows, replace -run with -timeout 20m.
 package network_test
 
 import (
@@ -27,11 +27,21 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/jitter"
 	"github.com/holdfast-go/holdfast/internal/testenv/tier"
 )
 
-// troubleAfter is just short of a third of the default TTL, when the first renewal is due.
-const troubleAfter = 9 * time.Second
+const (
+	// latestRenewal is the age at which a lease with the default TTL is renewed if its jitter is the longest.
+	latestRenewal = 10800 * time.Millisecond
+
+	// lead is how long before that renewal a trouble begins, so that it comes first on a busy machine too.
+	// A holder must have this much of its lease to spare.
+	lead = 300 * time.Millisecond
+
+	// lastAnswerBefore is how long before the trouble a quiet process asks the server for the last time.
+	lastAnswerBefore = 50 * time.Millisecond
+)
 
 // tolerance is what a call may take beyond the manual's figure, for a pause between attempts and a busy machine.
 const tolerance = 2 * time.Second
@@ -45,11 +55,12 @@ func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	_ = mysql.SetLogger(&mysql.NopLogger{})
 	logging.Disable()
+	jitter.Longest()
 	tier.RunTiming(m)
 }
 
 func TestLocksAndCallsOutlastNetworkTrouble(t *testing.T) {
-	tier.ReleaseOnly(t, "it takes nine minutes")
+	tier.ReleaseOnly(t, "it takes twelve minutes")
 	for _, r := range rows {
 		t.Run(r.name, func(t *testing.T) {
 			if r.cellsAtOnce == 0 {
@@ -99,17 +110,20 @@ func (c cell) String() string    { return c.row.name + "/" + c.trouble.name }
 func (c cell) isIncurable() bool { return incurable[c.String()] != "" }
 
 func (c cell) processes() []process {
-	if c.trouble.losesHost && c.row.findsPrimary {
+	switch {
+	case c.trouble.losesHost && c.row.findsPrimary:
 		return slices.Concat(busyHolders, processes)
+	case !c.trouble.hasFigure():
+		return slices.DeleteFunc(slices.Clone(processes), func(p process) bool { return !p.holds })
 	}
 	return processes
 }
 
 // play lets all processes meet the trouble at the same moment, and logs the figure of each.
 func (c cell) play(t *testing.T, s server) {
-	n, processes := &network{t: t}, c.processes()
+	n, processes, limits := &network{t: t}, c.processes(), readLimits(t, c.row)
 	observers := prepare(t, s, n, processes)
-	c.trouble.begin(n, s)
+	c.trouble.begin(n, s, limits)
 
 	figures, errs := make([]time.Duration, len(processes)), make([]error, len(processes))
 	var all sync.WaitGroup
@@ -134,11 +148,13 @@ func (c cell) judge(t *testing.T, p process, figure time.Duration, err error) {
 		return
 	}
 	assert.NoError(t, err, p.name)
-	if !p.holds {
-		promised, err := readManual(t).timeToRecover(c)
-		require.NoError(t, err)
-		assert.LessOrEqual(t, figure, promised+tolerance, "%s: the manual says %v", p.name, promised)
+	if p.holds {
+		assert.GreaterOrEqual(t, figure, lead, "%s: a trouble that began a little later would have ended a lease", p.name)
+		return
 	}
+	promised, err := readManual(t).timeToRecover(c)
+	require.NoError(t, err)
+	assert.LessOrEqual(t, figure, promised+tolerance, "%s: the manual says %v", p.name, promised)
 }
 
 // preparing lets one cell at a time open its connections and take its locks, which needs the processor.
@@ -149,29 +165,37 @@ func prepare(t *testing.T, s server, n *network, processes []process) (observers
 	preparing.Lock()
 	prepared := sync.OnceFunc(preparing.Unlock)
 	defer prepared()
-	var clients, quiet, others []*client
+	var clients, withSpares []*client
 	for _, process := range processes {
 		c := newClient(t, s, n)
 		clients = append(clients, c)
-		if process.quiet {
-			quiet = append(quiet, c)
-		} else {
-			others = append(others, c)
+		if !process.quiet {
+			withSpares = append(withSpares, c)
 		}
 	}
-	fillPools(t, n, others)
-	firstLease := time.Now()
+	fillPools(t, n, withSpares)
 	for i, process := range processes {
 		observers = append(observers, process.prepare(clients[i]))
 	}
+	renewed := time.Now()
+	var all sync.WaitGroup
+	for _, c := range clients {
+		c.renewAtOnce(&all)
+	}
+	all.Wait()
 	prepared()
 
-	time.Sleep(time.Until(firstLease.Add(troubleAfter)))
-	for _, c := range quiet {
-		for range 3 { // The client of etcd takes turns with its three connections.
-			_, _, err := guard.Holder(t.Context(), c.name(0))
-			require.NoError(t, err)
+	troubleBegins := renewed.Add(latestRenewal - lead)
+	for i, c := range clients {
+		all.Go(c.spreadRenewals)
+		if processes[i].quiet {
+			all.Go(func() { c.hearFromServerAt(troubleBegins.Add(-lastAnswerBefore)) })
 		}
+	}
+	all.Wait()
+	time.Sleep(time.Until(troubleBegins))
+	for _, c := range clients {
+		c.requireNoRenewalSince(renewed)
 	}
 	return observers
 }
