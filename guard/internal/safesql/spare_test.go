@@ -97,15 +97,16 @@ func TestASpareThatIsNoFasterEndsNoOtherDial(t *testing.T) {
 func TestASpareEndsNoDialThatIsNotOverdue(t *testing.T) {
 	const ordinary = 2900 * time.Millisecond
 	l := &logins{plan: func(number int) (time.Duration, error) {
-		return []time.Duration{time.Hour, ordinary, distantLogin}[number-1], nil
+		return []time.Duration{time.Hour, distantLogin, ordinary}[min(number, 3)-1], nil
 	}}
 	onLogins(t, l, func(t *testing.T, db *sql.DB) {
 		var first sync.WaitGroup
 		defer first.Wait()
 		first.Go(func() { assert.NoError(t, db.Ping()) })
-		time.Sleep(2 * time.Second)
+		time.Sleep(3*time.Second + distantLogin/2) // The spare is under way.
 		require.NoError(t, db.Ping())
-		dialed, _, _ := l.counts()
+		dialed, _, open := l.counts()
 		assert.Equal(t, 3, dialed)
+		assert.Equal(t, 2, open)
 	})
 }
