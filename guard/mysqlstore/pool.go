@@ -9,10 +9,9 @@ import (
 	"fmt"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/holdfast-go/holdfast/guard/internal/safesql"
+	"github.com/holdfast-go/holdfast/guard/internal/cas"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
@@ -22,15 +21,18 @@ import (
 // limits are in seconds and apply to each wait; two waits fit into [storekit.CallLimit].
 const limitLockWaits = `SET SESSION lock_wait_timeout = 4, SESSION innodb_lock_wait_timeout = 4`
 
+// maxTries is how often a statement is sent on bad connections, as [sql.DB] does and [sql.Conn] does not.
+const maxTries = 3
+
+var errUnwanted = errors.New("nobody waits for this read any more")
+
 // pool runs statements and classifies their errors.
 type pool struct {
-	db       *sql.DB
-	life     context.Context
-	end      context.CancelFunc
-	queue    queue
-	narrowed atomic.Bool
-	redial   redial
-	logins   *logins
+	db     *sql.DB
+	life   context.Context
+	end    context.CancelFunc
+	queue  *queue
+	logins *logins
 
 	connector bool // The user's connector makes the connections.
 
@@ -41,10 +43,11 @@ type pool struct {
 
 func newPool(db *sql.DB, logins *logins) *pool {
 	db.SetConnMaxIdleTime(time.Minute) // Firewalls forget idle connections.
-	p := &pool{db: db, logins: logins, queue: newQueue()}
+	db.SetMaxIdleConns(connections)
+	p := &pool{db: db, logins: logins}
+	p.queue = &queue{db: db, connect: p.connect}
 	p.rights = map[string]*storekit.Access{"SELECT": {}, "INSERT": {}, "UPDATE": {}, "DELETE": {}}
 	p.life, p.end = context.WithCancel(untraced.Background)
-	p.widen()
 	return p
 }
 
@@ -53,91 +56,15 @@ func (p *pool) close() error {
 	return p.db.Close()
 }
 
-func (p *pool) hasIdle() bool { return p.db.Stats().Idle > 0 }
-
 // dropIdle follows a failure or a long silence, since the other connections lead to the same server.
 func (p *pool) dropIdle() {
 	p.db.SetMaxIdleConns(0)
 	p.db.SetMaxIdleConns(connections)
 }
 
-// widen leaves it to p.queue to make statements wait.
-func (p *pool) widen() {
-	p.narrowed.Store(false)
-	p.db.SetMaxOpenConns(maxStatements)
-	p.db.SetMaxIdleConns(connections)
-}
-
-// narrow makes statements share the open connections for a second. It reports whether there are any.
-func (p *pool) narrow() bool {
-	open := p.db.Stats().OpenConnections
-	p.db.SetMaxOpenConns(max(open, 1))
-	if !p.narrowed.Swap(true) {
-		time.AfterFunc(time.Second, p.widen)
-	}
-	return open > 0
-}
-
-// run returns when ctx ends, but a statement that has been sent goes on and keeps its connection. To
-// cancel it would free a slot in the pool while the server still has the session.
-func (p *pool) run(ctx context.Context, verb string, statement func(context.Context, *sql.Conn) error) error {
-	// The pause comes first, since statements that spent it in their places would build up a backlog.
-	if err := p.redial.await(ctx, p.hasIdle); err != nil {
-		return p.classify(verb, err)
-	}
-	leave, err := p.queue.enter(ctx)
-	if err != nil {
-		return err
-	}
-	err = storekit.Await(ctx, func() error {
-		defer leave()
-		err := p.sendOrShare(ctx, statement)
-		if dial, failed := errors.AsType[*safesql.DialError](err); failed {
-			p.redial.fail(dial.Began, err)
-		}
-		return p.classify(verb, err)
-	})
-	if errors.Is(err, storekit.ErrSilent) { // The caller adds that text itself.
-		return ctx.Err()
-	}
-	return err
-}
-
-// sendOrShare is send, but at the server's limit of connections the statement waits for an open one.
-func (p *pool) sendOrShare(ctx context.Context, statement func(context.Context, *sql.Conn) error) error {
-	for tries := 1; ; tries++ {
-		err := p.send(ctx, statement)
-		if !matches(full, err) { // After that error the statement has not run.
-			return err
-		}
-		hasOpen := p.narrow()
-		if !hasOpen || tries == connections {
-			return err
-		}
-	}
-}
-
-// send makes three attempts on bad connections, as [sql.DB] does and [sql.Conn] does not.
-func (p *pool) send(ctx context.Context, statement func(context.Context, *sql.Conn) error) error {
-	for tries := 1; ; tries++ {
-		conn, err := p.connect(ctx)
-		if err != nil {
-			return unsentError{err}
-		}
-		p.redial.succeed()
-		err = p.sendOn(conn, statement)
-		if !errors.Is(err, driver.ErrBadConn) || tries == 3 {
-			return err
-		}
-		if tries == 2 {
-			p.dropIdle()
-		}
-	}
-}
-
-// connect takes a connection from the pool.
-func (p *pool) connect(ctx context.Context) (*sql.Conn, error) {
-	conn, err := safesql.Conn(ctx, p.db)
+// connect takes an idle connection, or dials.
+func (p *pool) connect() (*sql.Conn, error) {
+	conn, err := p.db.Conn(p.life)
 	if err != nil && p.db.Stats().OpenConnections == 0 {
 		p.logins.pause.startOver()
 	}
@@ -145,6 +72,41 @@ func (p *pool) connect(ctx context.Context) (*sql.Conn, error) {
 		return nil, connectorError{err}
 	}
 	return conn, err
+}
+
+// run returns when ctx ends, but a statement that has been sent goes on and keeps its connection. To
+// cancel it would free a slot in the pool while the server still has the session.
+func (p *pool) run(ctx context.Context, verb string, statement func(context.Context, *sql.Conn) error) error {
+	// A backlog of new calls must not cost holders their locks. A write follows a read, which has already had to wait.
+	urgent := verb != "SELECT" || cas.ByHolder(ctx)
+	for tries := 1; ; tries++ {
+		turn := p.queue.take(ctx, urgent || tries > 1)
+		if turn.err != nil {
+			return p.classify(verb, turn.err)
+		}
+		if cas.Unwanted(ctx) { // A slow or silent server gets no backlog of abandoned reads.
+			turn.decline()
+			return errUnwanted
+		}
+		mayRepeat := func(err error) bool { return errors.Is(err, driver.ErrBadConn) && tries < maxTries }
+		err := storekit.Await(ctx, func() error {
+			defer turn.end()
+			err := p.sendOn(turn.conn, statement)
+			if !mayRepeat(err) {
+				return p.classify(verb, err)
+			}
+			if tries == maxTries-1 {
+				p.dropIdle()
+			}
+			return err
+		})
+		if errors.Is(err, storekit.ErrSilent) { // The caller adds that text itself.
+			return ctx.Err()
+		}
+		if !mayRepeat(err) {
+			return err
+		}
+	}
 }
 
 // sendOn runs a statement and gives its connection back. Silence counts from here, since the time of a slow

@@ -89,6 +89,7 @@ func TestASlowLoginCostsNoOtherConnection(t *testing.T) {
 		go listAtOnce(t, s, 1)
 		time.Sleep(500 * time.Millisecond)
 		listAtOnce(t, s, 1)
+		time.Sleep(time.Second) // Both statements have run on the first connection, and the second login ends now.
 		assert.EqualValues(t, 2, g.open.Load())
 	})
 }

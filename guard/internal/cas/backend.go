@@ -61,6 +61,12 @@ func Unwanted(ctx context.Context) bool {
 	return isRead && !slices.ContainsFunc(ops, isAwaited)
 }
 
+// ByHolder reports whether ctx is that of a read on which the call of a holder depends, such as a renewal.
+func ByHolder(ctx context.Context) bool {
+	ops, _ := ctx.Value(readersKey{}).([]*operation)
+	return slices.ContainsFunc(ops, func(op *operation) bool { return !op.until.IsZero() })
+}
+
 // Poster is a Backend whose rows have an inbox. The calls of a write that loses its race are appended to
 // it, and each writer applies them before its own, so nearby clients cannot starve a distant one. Other
 // backends have neither queues nor shared locks, so only the holder writes a taken name.

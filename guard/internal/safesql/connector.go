@@ -21,19 +21,6 @@ var (
 	errClosed       = errors.New("the database was closed while it was connecting")
 )
 
-// DialError is the error of a dial, with its text unchanged. If statements are queued for a connection, database/sql
-// may pass it to one that has come long after the dial began.
-type DialError struct {
-	Began time.Time
-	err   error
-}
-
-// Error returns the text of the driver's error.
-func (e *DialError) Error() string { return e.err.Error() }
-
-// Unwrap returns the error of the driver.
-func (e *DialError) Unwrap() error { return e.err }
-
 // connector takes its connections from an ordinary database, which is the only way to reach the driver
 // that is registered under a name. [sql.DB.Driver] may return the driver inside the user's wrapper,
 // whose settings, such as a schema, would then be lost.
@@ -75,22 +62,12 @@ type dialed struct {
 	err  error
 }
 
-// Connect returns its errors as a [*DialError].
-func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
-	began := time.Now()
-	conn, err := c.connect(ctx)
-	if err != nil {
-		return nil, &DialError{Began: began, err: err}
-	}
-	return conn, nil
-}
-
-// connect ends after [ConnectLimit], and not with ctx. Otherwise callers with short deadlines would never
+// Connect ends after [ConnectLimit], and not with ctx. Otherwise callers with short deadlines would never
 // get a connection that is slow to open. And database/sql dials for queued statements without any deadline,
 // one at a time, so a dial that hangs would block them all.
 //
 // The driver runs on a goroutine of its own, because lib/pq ignores its context during the login.
-func (c connector) connect(ctx context.Context) (driver.Conn, error) {
+func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 	deadline := time.Now().Add(ConnectLimit)
 	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	defer cancel()
