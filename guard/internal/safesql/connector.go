@@ -71,8 +71,11 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 	deadline := time.Now().Add(ConnectLimit)
 	ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	defer cancel()
-	outcomes := make(chan dialed)
-	go func() { offer(ctx, outcomes, c.dial(ctx)) }()
+	outcomes, ended := make(chan dialed), make(chan struct{})
+	go func() {
+		defer close(ended)
+		offer(ctx, outcomes, c.dial(ctx))
+	}()
 	overdue := time.After(overdueAfter)
 	var spareTurn, overtaken chan struct{} // They are nil until the dial is overdue.
 	for ctx.Err() == nil {
@@ -91,7 +94,8 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 		case spare := <-c.spares:
 			return spare.conn, nil
 		case <-overtaken:
-			return nil, errOvertaken
+			cancel()
+			return nil, giveWay(ended)
 		case <-c.closed:
 			return nil, errClosed
 		case <-ctx.Done():

@@ -19,6 +19,9 @@ const (
 	// long a short spare lasts, and so how soon a server is found that has come back.
 	overdueAfter = 3 * time.Second
 
+	// closeWithin is how long a cancelled dial gets to close its socket. A driver may ignore its context.
+	closeWithin = 50 * time.Millisecond
+
 	// longLimit outlasts the two minutes or so that Linux gives a dial. A driver without a timeout tries its next host then.
 	//
 	// Source: tcp_syn_retries, https://man7.org/linux/man-pages/man7/tcp.7.html
@@ -27,6 +30,15 @@ const (
 
 // errOvertaken makes database/sql take an idle connection or dial again, unless the caller has left.
 var errOvertaken = fmt.Errorf("a later login has overtaken this one: %w", driver.ErrBadConn)
+
+// giveWay returns errOvertaken once a cancelled dial has ended, so that the next one stays within the pool's limit.
+func giveWay(ended <-chan struct{}) error {
+	select {
+	case <-ended:
+	case <-time.After(closeWithin):
+	}
+	return errOvertaken
+}
 
 // dialShortSpare finds out whether a new dial does better than the overdue ones, and ends them all if it does. Otherwise
 // dials to a machine that is off would keep their places in the pool long after a failover.

@@ -3,8 +3,10 @@ package safesql_test
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -27,7 +29,8 @@ func silentUntil(back *time.Time) *logins {
 
 // Each caller keeps its connection and asks again after an error. Their dials time out one after the other.
 func TestAllCallersHaveAConnectionTwoLoginsAfterASpareHasFoundTheServer(t *testing.T) {
-	const callers, bound = 30, 3*time.Second + 2*distantLogin
+	const callers, closeWithin = 30, 50 * time.Millisecond
+	const bound = 3*time.Second + 2*distantLogin + closeWithin
 	for _, ignoresContext := range []bool{false, true} {
 		for silence := 9 * time.Second; silence < 30*time.Second; silence += 730 * time.Millisecond {
 			var back time.Time
@@ -52,6 +55,39 @@ func TestAllCallersHaveAConnectionTwoLoginsAfterASpareHasFoundTheServer(t *testi
 			})
 		}
 	}
+}
+
+// slowToClose is a connector whose cancelled dials take a moment to end.
+type slowToClose struct {
+	*logins
+
+	sockets, most int
+}
+
+func (s *slowToClose) Connect(ctx context.Context) (driver.Conn, error) {
+	s.locked(func() { s.sockets++; s.most = max(s.most, s.sockets) })
+	conn, err := s.logins.Connect(ctx)
+	if err != nil {
+		time.Sleep(time.Millisecond)
+		s.locked(func() { s.sockets-- })
+	}
+	return conn, err
+}
+
+func TestAnOvertakenDialEndsBeforeItsSuccessorBegins(t *testing.T) {
+	const callers = 30
+	synctest.Test(t, func(t *testing.T) {
+		back := time.Now().Add(time.Second)
+		server := &slowToClose{logins: silentUntil(&back)}
+		db := safesql.OpenConnector(server, safesql.Login{})
+		defer db.Close()
+		var all sync.WaitGroup
+		for range callers {
+			all.Go(func() { assert.NoError(t, db.Ping()) })
+		}
+		all.Wait()
+		server.locked(func() { assert.LessOrEqual(t, server.most, callers+safesql.SpareDials) })
+	})
 }
 
 func TestAnOvertakenDialIsNotRepeatedForACallerWhoHasLeft(t *testing.T) {
