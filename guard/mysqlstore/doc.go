@@ -28,7 +28,8 @@
 // # Connecting
 //
 // After a second without an answer the store closes its idle connections, and opens new ones. While it has no working
-// connection, it dials ten times a second, and the calls that are waiting share the errors.
+// connection, it dials ten times a second, and the calls that are waiting share the errors. A call takes the first
+// connection that becomes available, and those of holders go first.
 //
 // A login has 12 s, whatever its caller's deadline is, and its connection serves the next call. While logins
 // take more than 3 s, the store tries another every 3 s, in case they lead to a machine that is off. If that one

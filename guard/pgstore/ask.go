@@ -19,11 +19,18 @@ func (s *Store) ask(ctx context.Context, query string, args []any, answer ...any
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, storekit.CallLimit, errSilent)
 	defer cancel()
-	err := storekit.Await(ctx, func() error {
-		ctx, stop := linger(ctx)
-		defer stop()
-		return s.query(ctx, query, func() ([]any, [][]any) { return args, [][]any{answer} })
-	})
+	var err error
+	select {
+	case s.pool.asking <- struct{}{}:
+		defer func() { <-s.pool.asking }()
+		err = storekit.Await(ctx, func() error {
+			ctx, stop := linger(ctx)
+			defer stop()
+			return s.query(ctx, query, func() ([]any, [][]any) { return args, [][]any{answer} })
+		})
+	case <-ctx.Done():
+		err = context.Cause(ctx)
+	}
 	access := s.accessOf(query)
 	if err == nil {
 		access.Accepted()

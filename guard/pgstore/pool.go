@@ -19,6 +19,9 @@ const (
 
 	// recheckAfter is how often a check dials while it finds no server.
 	recheckAfter = time.Second
+
+	// maxAsking keeps a backlog of reads out of the queue of database/sql, where renewals would wait among them.
+	maxAsking = 2 * connections
 )
 
 var errDead = errors.New("its connection is dead")
@@ -34,6 +37,7 @@ type pool struct {
 	open    context.Context           // until close
 	end     context.CancelFunc
 
+	asking   chan struct{} // It has one element for each statement of [Store.ask] that has or awaits a connection.
 	checking chan struct{} // It has one element during a check, and protects reached.
 	reached  time.Time     // when a check last reached the server over a new connection
 }
@@ -53,6 +57,7 @@ func newPool(open func() (*sql.DB, error)) (*pool, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.asking = make(chan struct{}, maxAsking)
 	p.now.Store(db)
 	p.open, p.end = context.WithCancel(untraced.Background)
 	return p, nil

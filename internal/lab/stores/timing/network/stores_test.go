@@ -63,7 +63,7 @@ var rows = []row{
 func (r row) limitsHeading() string {
 	switch {
 	case r.pkg == "redisstore", r.pkg == "redlock":
-		return "Redis, Redlock"
+		return "Redis, all setups"
 	case r.pkg == "pgstore" && r.failsOver:
 		return "PostgreSQL with several hosts"
 	}
