@@ -28,7 +28,7 @@ type row struct {
 	// chance, so its failover also has the [busyHolders].
 	findsPrimary bool
 
-	// cellsAtOnce is set if the server needs much of the processor. Such a row also runs alone.
+	// cellsAtOnce is set if the server or its clients need much of the processor. Such a row also runs alone.
 	cellsAtOnce int
 }
 
@@ -45,7 +45,10 @@ var rows = []row{
 	},
 	{name: "Cluster", pkg: "redisstore", heading: "Cluster", start: startCluster, failsOver: true, limitsDial: true, findsPrimary: true},
 	{name: "Redlock", pkg: "redlock", heading: "Redlock", start: startRedlock, failsOver: true, limitsDial: true},
-	{name: "Redlock with TLS", pkg: "redlock", heading: "Redlock with TLS", start: startRedlockWithTLS, failsOver: true, limitsDial: true},
+	{
+		name: "Redlock with TLS", pkg: "redlock", heading: "Redlock with TLS",
+		start: startRedlockWithTLS, failsOver: true, limitsDial: true, cellsAtOnce: 5,
+	},
 	{name: "pgx", pkg: "pgstore", heading: "PostgreSQL", start: postgresSetup{driver: "pgx"}.start},
 	{name: "pgx with two hosts", pkg: "pgstore", heading: "PostgreSQL", start: postgresSetup{driver: "pgx", twoHosts: true}.start, failsOver: true},
 	{name: "pgx with Listen", pkg: "pgstore", heading: "PostgreSQL", start: postgresSetup{driver: "pgx", listen: true}.start},

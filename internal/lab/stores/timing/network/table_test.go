@@ -8,7 +8,7 @@
 //
 //	HOLDFAST_TEST_LONG=1 go test -C internal/lab -count=1 -v ./stores/timing/network -run '/^MariaDB$'
 //
-// For all rows, replace -run with -timeout 20m.
+// For all rows, replace -run with -timeout 30m.
 package network_test
 
 import (
@@ -60,7 +60,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestLocksAndCallsOutlastNetworkTrouble(t *testing.T) {
-	tier.ReleaseOnly(t, "it takes twelve minutes")
+	tier.ReleaseOnly(t, "it takes a quarter of an hour")
 	for _, r := range rows {
 		t.Run(r.name, func(t *testing.T) {
 			if r.cellsAtOnce == 0 {
