@@ -29,7 +29,7 @@ type queue struct {
 	urgent, others list.List // of *waiter
 	newcomers      int       // This many waiters have come since a fetch began for them. Older dials may hang.
 	fetching       int       // calls of connect
-	fetchingIdle   int       // those of them that expect an idle connection
+	claimed        int       // idle connections for which a fetch has begun, although another fetch may take them
 	inUse          int       // connections that statements have
 	recent         int       // fetches in their first second, including the statement that follows
 	pause          dialPause
@@ -111,17 +111,17 @@ func (q *queue) startFetchesLocked() {
 	}
 	idle := q.db.Stats().Idle
 	for q.recent < connections && q.fetching+q.inUse < maxConnections {
-		expectsIdle := q.fetchingIdle < min(idle, waiting)
+		expectsIdle := q.claimed < min(idle, waiting)
 		if !expectsIdle && !q.mayDialLocked(waiting) {
 			return
 		}
 		if expectsIdle {
-			q.fetchingIdle++
+			q.claimed++
 		}
 		q.newcomers = max(q.newcomers-1, 0)
 		q.fetching++
 		q.recent++
-		go q.fetch(expectsIdle, q.pause.failing)
+		go q.fetch(q.pause.failing)
 	}
 }
 
@@ -137,21 +137,23 @@ func (q *queue) mayDialLocked(waiting int) bool {
 }
 
 // fetch gets a connection for whichever statement is next by then.
-func (q *queue) fetch(expectsIdle, isRetry bool) {
+func (q *queue) fetch(isRetry bool) {
 	began := time.Now()
 	age := sync.OnceFunc(func() { q.recent-- })
 	firstSecond := time.AfterFunc(time.Second, func() { q.update(age) })
 	conn, err := q.connect()
 	got := turn{conn: conn, err: err, end: func() {
 		firstSecond.Stop()
-		q.update(func() { age(); q.inUse-- })
+		q.update(func() {
+			age()
+			q.inUse--
+			q.claimed = min(q.claimed, max(q.db.Stats().Idle-1, 0)) // No older claim is on this connection.
+		})
 	}}
 	var isTaken bool
 	q.update(func() {
 		q.fetching--
-		if expectsIdle {
-			q.fetchingIdle--
-		}
+		q.claimed = max(q.claimed-1, 0)
 		if err != nil {
 			firstSecond.Stop()
 			age()
