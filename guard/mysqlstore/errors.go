@@ -7,6 +7,7 @@ import (
 	"regexp"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/advice"
 )
@@ -87,6 +88,8 @@ func (p *pool) classify(verb string, err error) error {
 		return fmt.Errorf("a backup or a transaction has locked the table holdfast or a row of it: %w", err)
 	case matches(full, err):
 		return err // A connection that the store closed might go to another client.
+	case errors.Is(err, safesql.ErrFormerPrimary):
+		return err // The idle connections lead to its successor.
 	case errors.As(err, new(unsentError)), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return err // The idle connections may be new. After a silent statement, sendOn has dropped the old ones.
 	}

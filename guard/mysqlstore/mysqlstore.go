@@ -51,14 +51,13 @@ func Open(driver, dsn string) (*Store, error) {
 	if address != nil && hasOwnTLS(dsn) {
 		logins.tlsAddress = address[1]
 	}
-	db, err := safesql.Open(driver, dsn, logins.steps())
+	s, err := newStore(func() (*sql.DB, error) { return safesql.Open(driver, dsn, logins.steps()) }, logins)
 	if err != nil {
 		if address == nil && slices.Contains(sql.Drivers(), driver) { // The driver may quote the password as an address.
 			err = errors.New("the DSN must have the form user:password@tcp(host:port)/database")
 		}
 		return nil, fmt.Errorf("%w: mysqlstore.Open: %w", guard.ErrInvalid, err)
 	}
-	s := newStore(db, logins)
 	if address != nil {
 		s.address = address[1]
 	}
@@ -80,15 +79,22 @@ func OpenConnector(c driver.Connector) (*Store, error) {
 		return nil, fmt.Errorf("%w: mysqlstore.OpenConnector: the connector is nil", guard.ErrInvalid)
 	}
 	logins := new(logins)
-	s := newStore(safesql.OpenConnector(c, logins.steps()), logins)
+	s, err := newStore(func() (*sql.DB, error) { return safesql.OpenConnector(c, logins.steps()), nil }, logins)
+	if err != nil {
+		return nil, err
+	}
 	s.table.connector = true
 	return s, nil
 }
 
-func newStore(db *sql.DB, logins *logins) *Store {
-	s := &Store{table: table{newPool(db, logins)}}
+func newStore(open func() (*sql.DB, error), logins *logins) (*Store, error) {
+	db, err := open()
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{table: table{newPool(db, open, logins)}}
 	s.locks = cas.New(s.table)
-	return s
+	return s, nil
 }
 
 // Close closes the connections. Close the Guard first, since it releases its locks.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
@@ -24,15 +25,19 @@ const limitLockWaits = `SET SESSION lock_wait_timeout = 4, SESSION innodb_lock_w
 // maxTries is how often a statement is sent on bad connections, as [sql.DB] does and [sql.Conn] does not.
 const maxTries = 3
 
+// returnAfter is short because a former primary can catch up and take over again without a restart, and keeps its identity.
+const returnAfter = time.Second
+
 var errUnwanted = errors.New("nobody waits for this read any more")
 
 // pool runs statements and classifies their errors.
 type pool struct {
-	db     *sql.DB
-	life   context.Context
-	end    context.CancelFunc
-	queue  *queue
-	logins *logins
+	db      *sql.DB
+	primary *safesql.Primary
+	life    context.Context
+	end     context.CancelFunc
+	queue   *queue
+	logins  *logins
 
 	connector bool // The user's connector makes the connections.
 
@@ -41,13 +46,18 @@ type pool struct {
 	rights map[string]*storekit.Access
 }
 
-func newPool(db *sql.DB, logins *logins) *pool {
+// statement runs on conn, and reports what its result shows about the server.
+type statement func(ctx context.Context, conn *sql.Conn) (safesql.Answer, error)
+
+// newPool returns the pool of db. open returns another database on the same server.
+func newPool(db *sql.DB, open func() (*sql.DB, error), logins *logins) *pool {
 	db.SetConnMaxIdleTime(time.Minute) // Firewalls forget idle connections.
 	db.SetMaxIdleConns(connections)
 	p := &pool{db: db, logins: logins}
 	p.queue = &queue{db: db, connect: p.connect}
 	p.rights = map[string]*storekit.Access{"SELECT": {}, "INSERT": {}, "UPDATE": {}, "DELETE": {}}
 	p.life, p.end = context.WithCancel(untraced.Background)
+	p.primary = safesql.NewPrimary(p.life, safesql.Failover{Identity: identity, ReturnAfter: returnAfter, Open: open, DropIdle: p.dropIdle})
 	return p
 }
 
@@ -76,7 +86,7 @@ func (p *pool) connect() (*sql.Conn, error) {
 
 // run returns when ctx ends, but a statement that has been sent goes on and keeps its connection. To
 // cancel it would free a slot in the pool while the server still has the session.
-func (p *pool) run(ctx context.Context, verb string, statement func(context.Context, *sql.Conn) error) error {
+func (p *pool) run(ctx context.Context, verb string, statement statement) error {
 	// A backlog of new calls must not cost holders their locks. A write follows a read, which has already had to wait.
 	urgent := verb != "SELECT" || cas.ByHolder(ctx)
 	for tries := 1; ; tries++ {
@@ -91,7 +101,7 @@ func (p *pool) run(ctx context.Context, verb string, statement func(context.Cont
 		mayRepeat := func(err error) bool { return errors.Is(err, driver.ErrBadConn) && tries < maxTries }
 		err := storekit.Await(ctx, func() error {
 			defer turn.end()
-			err := p.sendOn(turn.conn, statement)
+			err := p.sendOn(turn.conn, verb, statement)
 			if !mayRepeat(err) {
 				return p.classify(verb, err)
 			}
@@ -111,46 +121,56 @@ func (p *pool) run(ctx context.Context, verb string, statement func(context.Cont
 
 // sendOn runs a statement and gives its connection back. Silence counts from here, since the time of a slow
 // login says nothing about the idle connections, which may have just been opened.
-func (p *pool) sendOn(conn *sql.Conn, statement func(context.Context, *sql.Conn) error) error {
+func (p *pool) sendOn(conn *sql.Conn, verb string, statement statement) error {
 	ctx, cancel := context.WithTimeout(p.life, storekit.CallLimit)
 	defer cancel()
 	silence := time.AfterFunc(time.Second, p.dropIdle)
-	err := statement(ctx, conn)
+	err := p.primary.Send(ctx, conn, safesql.Statement{
+		Writes: verb != "SELECT",
+		Run:    func() (safesql.Answer, error) { return statement(ctx, conn) },
+		GiveUp: cancel,
+	})
 	silence.Stop()
 	// A session keeps the expired password and the database-wide rights that it had at its login.
 	needsLogin := matches(refused, err) || matches(denied, err) || matches(noColumn, err)
-	if needsLogin || ctx.Err() != nil {
+	if needsLogin || errors.Is(err, safesql.ErrFormerPrimary) || ctx.Err() != nil {
 		_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // This closes it.
 	}
 	_ = conn.Close()
 	return err
 }
 
-// query never calls each after it has returned, although the statement may still be running.
+// query is like queryPrimary, for rows that do not identify their server.
 func (p *pool) query(ctx context.Context, query string, each func(*sql.Rows) error) error {
+	return p.queryPrimary(ctx, query, func(rows *sql.Rows, _ *safesql.Answer) error { return each(rows) })
+}
+
+// queryPrimary has each note the server's [identity] in the answer. It never calls each after it has returned, although the
+// statement may still be running.
+func (p *pool) queryPrimary(ctx context.Context, query string, each func(*sql.Rows, *safesql.Answer) error) error {
 	var scanning sync.Mutex
 	defer func() { scanning.Lock(); defer scanning.Unlock() }()
-	scan := func(rows *sql.Rows) error {
+	scan := func(rows *sql.Rows, answer *safesql.Answer) error {
 		scanning.Lock()
 		defer scanning.Unlock()
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		return each(rows)
+		return each(rows, answer)
 	}
-	return p.run(ctx, "SELECT", func(ctx context.Context, conn *sql.Conn) error {
+	return p.run(ctx, "SELECT", func(ctx context.Context, conn *sql.Conn) (answer safesql.Answer, err error) {
 		rows, err := conn.QueryContext(ctx, query)
 		if matches(hungUp, err) { // The driver cannot know that this statement may be sent again.
-			return fmt.Errorf("%w (%w)", err, driver.ErrBadConn)
+			return answer, fmt.Errorf("%w (%w)", err, driver.ErrBadConn)
 		}
 		if err != nil {
-			return err
+			return answer, err
 		}
 		defer rows.Close()
 		for err == nil && rows.Next() {
-			err = scan(rows)
+			err = scan(rows, &answer)
 		}
-		return cmp.Or(err, rows.Err())
+		return answer, cmp.Or(err, rows.Err())
 	})
 }
 
@@ -163,18 +183,18 @@ type effect struct {
 func (p *pool) exec(ctx context.Context, statement string, args ...[]byte) (effect, error) {
 	var e effect
 	verb, _, _ := strings.Cut(statement, " ")
-	err := p.run(ctx, verb, func(ctx context.Context, conn *sql.Conn) error {
+	err := p.run(ctx, verb, func(ctx context.Context, conn *sql.Conn) (safesql.Answer, error) {
 		result, err := execWith(ctx, conn, statement, args)
 		if err != nil {
 			if matches(conflicted, err) {
-				return nil
+				return safesql.Answer{}, nil
 			}
-			return err
+			return safesql.Answer{}, err
 		}
 		n, err := result.RowsAffected()
 		e.changed = n > 0
 		e.id, _ = result.LastInsertId() // Without it a write counts as lost, and the next read corrects that.
-		return err
+		return safesql.Answer{Committed: e.changed}, err
 	})
 	if err != nil { // The statement may still be running.
 		return effect{}, err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
+	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
@@ -21,9 +22,14 @@ const (
 	pageSize = 128
 	jobStep  = 1000 // the rows that one statement searches for job records
 
+	// identity is NULL on a read-only server. Replication needs each server to have an ID of its own.
+	//
+	// Source: https://dev.mysql.com/doc/refman/8.4/en/replication-options.html#sysvar_server_id
+	identity = `IF(` + writable + `, @@server_id, NULL)`
+
 	// selectRows yields one row even if nothing matches, for the time and the server's state.
 	// The columns show whether the table has an inbox. Each use has a LIMIT, which overrides sql_select_limit.
-	selectRows = `SELECT ` + now + `, ` + writable + `, @@autocommit, h.* FROM (SELECT 1) one LEFT JOIN `
+	selectRows = `SELECT ` + now + `, ` + identity + `, @@autocommit, h.* FROM (SELECT 1) one LEFT JOIN `
 )
 
 // table is the [cas.Backend]. Text goes into statements as hexadecimal literals, which mean the same
@@ -34,8 +40,9 @@ const (
 type table struct{ *pool }
 
 func (t table) Read(ctx context.Context, name string) (row cas.Row, err error) {
-	err = t.query(ctx, fmt.Sprintf(selectRows+`holdfast h ON name = X'%x' LIMIT 1`, name), func(rows *sql.Rows) error {
-		row, err = scan(rows, name)
+	query := fmt.Sprintf(selectRows+`holdfast h ON name = X'%x' LIMIT 1`, name)
+	err = t.queryPrimary(ctx, query, func(rows *sql.Rows, answer *safesql.Answer) error {
+		row, err = scan(rows, name, answer)
 		return err
 	})
 	if err == nil && row.Record == nil {
@@ -75,8 +82,8 @@ func (t table) JobPage(ctx context.Context, after string) (page []cas.Row, next 
 // pageWhere returns the first rows that meet a condition, and the last of their names.
 func (t table) pageWhere(ctx context.Context, condition string) (page []cas.Row, next string, err error) {
 	query := fmt.Sprintf(selectRows+`(SELECT * FROM holdfast WHERE %s ORDER BY name LIMIT %d) h ON TRUE LIMIT %[2]d`, condition, pageSize)
-	err = t.query(ctx, query, func(rows *sql.Rows) error {
-		row, err := scan(rows, "")
+	err = t.queryPrimary(ctx, query, func(rows *sql.Rows, answer *safesql.Answer) error {
+		row, err := scan(rows, "", answer)
 		if row.Record == nil {
 			return err
 		}
@@ -86,9 +93,10 @@ func (t table) pageWhere(ctx context.Context, condition string) (page []cas.Row,
 	return page, next, err
 }
 
-func scan(rows *sql.Rows, name string) (row cas.Row, err error) {
+func scan(rows *sql.Rows, name string, answer *safesql.Answer) (row cas.Row, err error) {
 	var micros int64
-	var primary, autocommit bool
+	var primary sql.NullString
+	var autocommit bool
 	var stored, version, data []byte
 	columns, err := rows.Columns()
 	if err != nil {
@@ -109,11 +117,12 @@ func scan(rows *sql.Rows, name string) (row cas.Row, err error) {
 		return row, fmt.Errorf("%w: %w: it lacks columns", guard.ErrUnsupported, advice.MySQLLayout)
 	case err != nil:
 		return row, err
-	case !primary: // Its rows may lag, and an administrator could still write them.
+	case !primary.Valid: // Its rows may lag, and an administrator could still write them.
 		return row, errReadOnly
 	case !autocommit:
 		return row, errAutocommit
 	}
+	answer.Server = primary.String
 	name = cmp.Or(name, string(stored))
 	row.Now = time.UnixMicro(micros).UTC()
 	if row.Inbox == nil {

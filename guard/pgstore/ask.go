@@ -6,14 +6,42 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
-// ask sends a statement that returns one row. After an error answer must not be read: the statement
+// statement is a query that ends each of its rows with [identity].
+type statement struct {
+	query string
+	bind  binder
+
+	// committed is nil for a read. It is called after the rows have been scanned; see [safesql.Answer].
+	committed func() bool
+}
+
+// binder returns the arguments of a statement, and for each of its rows where to scan the other columns. It is
+// called once there is a connection, which may be after the statement's caller has returned.
+type binder func() (args []any, answers [][]any)
+
+// oneRow returns the statement for a SELECT that yields one row.
+func oneRow(query string, args []any, answer ...any) statement {
+	return statement{
+		query: "SELECT *, " + identity + " FROM (" + query + ") answer",
+		bind:  func() ([]any, [][]any) { return args, [][]any{answer} },
+	}
+}
+
+// ask sends a read that returns one row. After an error answer must not be read: the statement
 // may still be on its way.
 func (s *Store) ask(ctx context.Context, query string, args []any, answer ...any) error {
+	return s.run(ctx, oneRow(query, args, answer...))
+}
+
+// run sends a statement that is not batched.
+func (s *Store) run(ctx context.Context, st statement) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -26,12 +54,12 @@ func (s *Store) ask(ctx context.Context, query string, args []any, answer ...any
 		err = storekit.Await(ctx, func() error {
 			ctx, stop := linger(ctx)
 			defer stop()
-			return s.query(ctx, query, func() ([]any, [][]any) { return args, [][]any{answer} })
+			return s.query(ctx, st)
 		})
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	}
-	access := s.accessOf(query)
+	access := s.accessOf(st.query)
 	if err == nil {
 		access.Accepted()
 	}
@@ -54,23 +82,20 @@ func linger(ctx context.Context) (context.Context, context.CancelFunc) {
 	return longer, func() { stop(); cancel() }
 }
 
-// binder returns the arguments of a statement, and for each of its rows where to scan it. It is called
-// once there is a connection, which may be after the statement's caller has returned.
-type binder func() (args []any, answers [][]any)
-
-// query sends a statement. It returns when ctx ends, or when its connection turns out to be dead.
-func (s *Store) query(ctx context.Context, query string, bind binder) error {
+// query sends a statement. It returns when ctx ends, or when its connection turns out to be dead or to lead to
+// a former primary.
+func (s *Store) query(ctx context.Context, st statement) error {
 	db := s.pool.now.Load()
-	err := s.queryOn(ctx, db, query, bind)
+	err := s.queryOn(ctx, db, st)
 	_, unsent := errors.AsType[*connectError](err)
 	if current := s.pool.now.Load(); unsent && current != db {
 		// db was replaced, and closed, while the statement was waiting for a connection.
-		return s.queryOn(ctx, current, query, bind)
+		return s.queryOn(ctx, current, st)
 	}
 	return err
 }
 
-func (s *Store) queryOn(ctx context.Context, db *sql.DB, query string, bind binder) error {
+func (s *Store) queryOn(ctx context.Context, db *sql.DB, st statement) error {
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	doubt := time.AfterFunc(doubtAfter, func() {
@@ -79,7 +104,7 @@ func (s *Store) queryOn(ctx context.Context, db *sql.DB, query string, bind bind
 		}
 	})
 	return storekit.Await(ctx, func() error {
-		err := s.send(ctx, db, query, bind)
+		err := s.send(ctx, db, st, giveUp)
 		if ctx.Err() == nil { // else nobody waited long enough to know
 			doubt.Stop()
 		}
@@ -89,15 +114,26 @@ func (s *Store) queryOn(ctx context.Context, db *sql.DB, query string, bind bind
 
 // send sends a statement once. A *sql.DB would send it again if the connection broke, and a release
 // that was carried out would look like a lost lock.
-func (s *Store) send(ctx context.Context, db *sql.DB, query string, bind binder) error {
+func (s *Store) send(ctx context.Context, db *sql.DB, st statement, giveUp context.CancelCauseFunc) error {
 	conn, wasIdle, err := s.pool.checkOut(ctx, db)
 	if err != nil {
 		s.pool.backOff()
 		return &connectError{err}
 	}
-	args, answers := bind()
 	sent := time.Now()
-	if err = s.scan(ctx, conn, query, args, answers); err == nil {
+	err = s.pool.primary.Send(ctx, conn, safesql.Statement{
+		Writes: st.committed != nil,
+		Run: func() (safesql.Answer, error) {
+			args, answers := st.bind()
+			server, err := s.scan(ctx, conn, st.query, args, answers)
+			return safesql.Answer{Server: server, Committed: err == nil && st.committed != nil && st.committed()}, err
+		},
+		GiveUp: func() {
+			s.pool.abandon(db)
+			giveUp(safesql.ErrFormerPrimary)
+		},
+	})
+	if err == nil {
 		s.pool.checkIn(db, conn, time.Since(sent))
 		return nil
 	}
@@ -113,42 +149,42 @@ func (s *Store) send(ctx context.Context, db *sql.DB, query string, bind binder)
 	return err
 }
 
-// scan reads the answers. The functions need READ COMMITTED. Where another level is the default, the
-// server fails one of them sooner or later. From then on each has a transaction of its own, for two
+// scan reads the answers, and the identity of their server. The functions need READ COMMITTED. Where another level is
+// the default, the server fails one of them sooner or later. From then on each has a transaction of its own, for two
 // round trips more.
-func (s *Store) scan(ctx context.Context, conn *sql.Conn, query string, args []any, answers [][]any) error {
+func (s *Store) scan(ctx context.Context, conn *sql.Conn, query string, args []any, answers [][]any) (server string, err error) {
 	if !s.ownTx.Load() {
-		err := scan(ctx, conn, query, args, answers)
+		server, err = scan(ctx, conn, query, args, answers)
 		if sqlState(err) != serializationFailure {
-			return err
+			return server, err
 		}
 		s.ownTx.Store(true)
 	}
 	tx, err := conn.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted})
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer func() { _ = tx.Rollback() }()
-	if err := scan(ctx, tx, query, args, answers); err != nil {
-		return err
+	if server, err = scan(ctx, tx, query, args, answers); err != nil {
+		return "", err
 	}
-	return tx.Commit()
+	return server, tx.Commit()
 }
 
 type querier interface {
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
 }
 
-func scan(ctx context.Context, db querier, query string, args []any, answers [][]any) error {
+func scan(ctx context.Context, db querier, query string, args []any, answers [][]any) (server string, err error) {
 	rows, err := db.QueryContext(ctx, query, args...)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer rows.Close()
 	for i := 0; rows.Next(); i++ {
-		if err := rows.Scan(answers[i]...); err != nil {
-			return err
+		if err := rows.Scan(append(slices.Clip(answers[i]), &server)...); err != nil {
+			return "", err
 		}
 	}
-	return rows.Err() // of the commit, too
+	return server, rows.Err() // of the commit, too
 }

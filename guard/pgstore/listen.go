@@ -34,8 +34,9 @@ type Option func(*Store)
 //	}
 //
 // The Store calls listen when somebody waits for the first time, and again a second after it has
-// returned or panicked, until Close. A notification that is lost costs up to 100 ms. PgBouncer in
-// transaction mode passes none on: connect to the server itself. If the password changes, listen has
+// returned or panicked, until Close. ctx also ends when the Store moves to another primary.
+// A notification that is lost costs up to 100 ms. PgBouncer in transaction mode
+// passes none on: connect to the server itself. If the password changes, listen has
 // to fetch the current one on each call. With several hosts, its URL needs the two settings that [Open] adds.
 func Listen(listen func(ctx context.Context, heard func(payload string)) error) Option {
 	return func(s *Store) { s.listen = listen }
@@ -44,7 +45,7 @@ func Listen(listen func(ctx context.Context, heard func(payload string)) error) 
 func (s *Store) keepListening() {
 	for s.pool.open.Err() == nil {
 		// If it fails, the waiters poll.
-		_ = storekit.Call("panic", func() error { return s.listen(s.pool.open, s.waiters.hear) })
+		_ = storekit.Call("panic", func() error { return s.listen(s.pool.primary.Tenure(), s.waiters.hear) })
 		select {
 		case <-time.After(time.Second):
 		case <-s.pool.open.Done():

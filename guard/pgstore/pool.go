@@ -30,6 +30,7 @@ var errDead = errors.New("its connection is dead")
 // them, and no error tells of it: then others take their place.
 type pool struct {
 	connect func() (*sql.DB, error)
+	primary *safesql.Primary
 	now     atomic.Pointer[sql.DB]
 	kept    atomic.Pointer[keptConn]
 	redial  atomic.Pointer[time.Time] // No connection is opened before this.
@@ -37,7 +38,7 @@ type pool struct {
 	open    context.Context           // until close
 	end     context.CancelFunc
 
-	asking   chan struct{} // It has one element for each statement of [Store.ask] that has or awaits a connection.
+	asking   chan struct{} // It has one element for each statement of [Store.run] that has or awaits a connection.
 	checking chan struct{} // It has one element during a check, and protects reached.
 	reached  time.Time     // when a check last reached the server over a new connection
 }
@@ -60,15 +61,22 @@ func newPool(open func() (*sql.DB, error)) (*pool, error) {
 	p.asking = make(chan struct{}, maxAsking)
 	p.now.Store(db)
 	p.open, p.end = context.WithCancel(untraced.Background)
+	p.primary = safesql.NewPrimary(p.open, safesql.Failover{Identity: identity, ReturnAfter: returnAfter, Open: open, DropIdle: p.dropIdle})
 	return p, nil
 }
 
 func (p *pool) close() error {
 	p.end()
 	p.kept.Swap(nil).release()
-	p.checking <- struct{}{}
-	defer func() { <-p.checking }()
 	return p.now.Load().Close()
+}
+
+// replace closes db and lets other take its place, unless something else has taken that or the pool is closed.
+func (p *pool) replace(db, other *sql.DB) {
+	go db.Close()
+	if isNeeded := p.now.CompareAndSwap(db, other) && p.open.Err() == nil; !isNeeded {
+		go other.Close()
+	}
 }
 
 // backOff delays the next new connection. Calls gather meanwhile and share one attempt.
@@ -109,8 +117,7 @@ func (p *pool) dead(ctx context.Context, db *sql.DB) bool {
 		go other.Close()
 		return false
 	}
-	p.now.Store(other)
-	go db.Close()
+	p.replace(db, other)
 	return true
 }
 

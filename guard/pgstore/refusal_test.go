@@ -57,19 +57,19 @@ func (s *server) QueryContext(_ context.Context, query string, args []driver.Nam
 	}
 	switch {
 	case strings.Contains(query, "holdfast_acquire") && strings.Contains(args[0].Value.(string), "taken"):
-		return &row{"held", 1, 1, 1, 1000, false, "rival", "", "", false}, nil
+		return &row{"held", 1, 1, 1, 1000, false, "rival", "", "", false, "primary"}, nil
 	case strings.Contains(query, "holdfast_acquire"):
-		return &row{"granted", 1, 1, 1, 0, false, "", "", "", false}, nil
+		return &row{"granted", 1, 1, 1, 0, false, "", "", "", false, "primary"}, nil
 	case strings.Contains(query, "holdfast_renew"):
-		return &row{"renewed", 1, false, false}, nil
+		return &row{"renewed", 1, false, false, "primary"}, nil
 	case strings.Contains(query, "holdfast_release"):
-		return &row{"released", false}, nil
+		return &row{"released", false, "primary"}, nil
 	case strings.Contains(query, "holdfast_save(") && strings.Contains(args[0].Value.(string), "former"):
-		return &row{"gone", 0, 0, false}, nil
+		return &row{"gone", 0, 0, false, "primary"}, nil
 	case strings.Contains(query, "holdfast_save("):
-		return &row{"saved", 1, 1, false}, nil
+		return &row{"saved", 1, 1, false, "primary"}, nil
 	}
-	return &row{"[]", 1}, nil
+	return &row{"[]", 1, "primary"}, nil
 }
 
 type row []driver.Value

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,6 +21,9 @@ const (
 	// confirmAfter is longer than a healthy replicated commit, and shorter than anybody takes to cancel one that hangs.
 	confirmAfter = 200 * time.Millisecond
 )
+
+// durable are the replies whose commit waits for the disk and for a synchronous standby.
+var durable = []string{"granted", "renewed", "saved"}
 
 // verb is a function of the schema. A call of it goes at once while few statements are on their way.
 // Those that come meanwhile share the next one, and so its commit, which is what takes time. No timer
@@ -39,7 +43,7 @@ type verb struct {
 
 // newVerb returns the verb that selects columns from function, whose arguments are in the JSON array a.
 // A call waits for a locked row for $2 at most. If this machine dies before it commits, the server
-// gives up the transaction. The last column reports whether the answer relies on a standby.
+// gives up the transaction. Two columns follow: whether the answer relies on a standby, and [identity].
 //
 // JIT is off because the generic plan of holdfast_tally expects one row in 200. In a table of millions its
 // estimated cost exceeds jit_above_cost, and the server would compile it for each use of a shared lock.
@@ -47,7 +51,7 @@ func (s *Store) newVerb(columns, function string) *verb {
 	calls := s.configured("$1::json", "'lock_timeout', $2", "'idle_in_transaction_session_timeout', '10s'", "'jit', 'off'",
 		"'synchronous_commit', replace(current_setting('synchronous_commit'), 'local', 'on')")
 	return &verb{store: s, query: "SELECT " + columns +
-		", said IN ('granted', 'renewed', 'saved') AND current_setting('synchronous_standby_names') <> ''" +
+		", said IN ('" + strings.Join(durable, "', '") + "') AND current_setting('synchronous_standby_names') <> '', " + identity +
 		" FROM json_array_elements(" + calls + ") a, " + s.qualified(function)}
 }
 
@@ -55,7 +59,7 @@ type call struct {
 	ctx    context.Context // It is the caller's.
 	name   string
 	args   []any  // after the name
-	answer []any  // as for Scan
+	answer []any  // as for Scan, and begins with the *string for the reply
 	leave  func() // tells its statement that nobody waits for this call; nil while it is in the queue
 	done   chan error
 
@@ -66,6 +70,8 @@ type call struct {
 	replicated bool          // Its commit had to wait for a standby.
 	took       time.Duration // of its statement
 }
+
+func (c *call) isDurable() bool { return c.sent && slices.Contains(durable, *c.answer[0].(*string)) }
 
 // do makes one call. After an error answer must not be read: the statement may still be on its way.
 // If sent is false, the call has not reached the server and never will.
@@ -173,7 +179,11 @@ func (v *verb) sendLocked() {
 // alone. So it does if a row is locked: those that the statement has locked already are in others' way.
 func (v *verb) send(ctx context.Context, batch []*call) {
 	sent := time.Now()
-	err := v.store.query(ctx, v.query, func() ([]any, [][]any) { return v.bind(batch) })
+	err := v.store.query(ctx, statement{
+		query:     v.query,
+		bind:      func() ([]any, [][]any) { return v.bind(batch) },
+		committed: func() bool { return slices.ContainsFunc(batch, (*call).isDurable) },
+	})
 	var alone sync.WaitGroup
 	defer alone.Wait()
 	for i, c := range batch {

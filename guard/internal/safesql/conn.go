@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"database/sql/driver"
 	"errors"
+	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
@@ -15,6 +16,18 @@ type conn struct {
 	inner  driver.Conn
 	lent   *sql.Conn // It owns inner, see connector.
 	broken error     // the panic after which its state is unknown
+
+	// routedAt is when the dial began, or when the latest [tenure] began whose server has answered here.
+	routedAt time.Time
+}
+
+// unwrap returns the connection behind c, for use while c is checked out.
+func unwrap(c *sql.Conn) (own *conn, err error) {
+	err = c.Raw(func(safe any) error {
+		own = safe.(*conn)
+		return nil
+	})
+	return own, err
 }
 
 // recover must be deferred directly.

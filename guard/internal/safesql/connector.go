@@ -118,6 +118,7 @@ func offer(ctx context.Context, outcomes chan<- dialed, outcome dialed) {
 
 func (c connector) dial(ctx context.Context) (outcome dialed) {
 	defer storekit.Recover(panicked, &outcome.err)
+	began := time.Now()
 	var lent *sql.Conn
 	err := c.login.Around(ctx, func() (err error) {
 		lent, err = c.plain.Conn(ctx)
@@ -126,7 +127,7 @@ func (c connector) dial(ctx context.Context) (outcome dialed) {
 	if err != nil {
 		return dialed{err: err}
 	}
-	safe := &conn{lent: lent}
+	safe := &conn{lent: lent, routedAt: began}
 	// The driver's connection is used beyond Raw. That is safe only because nothing else has lent,
 	// and database/sql does not touch a connection while it is checked out.
 	err = lent.Raw(func(inner any) error {

@@ -1,4 +1,5 @@
-// Package safesql opens a database whose driver cannot panic, and whose dials cannot hang.
+// Package safesql opens a database whose driver cannot panic, and whose dials cannot hang. [Primary] keeps a
+// store from using a server that a failover has replaced.
 //
 // It is not enough to recover around the calls of database/sql. That package also calls the driver on
 // goroutines of its own, to connect and to close, and after a panic it keeps the connection's lock or its
@@ -63,14 +64,14 @@ func Conn(ctx context.Context, db *sql.DB) (*sql.Conn, error) {
 
 // DriverPackage returns the import path of the package that implements c, which is a connection of [Open] or
 // [OpenConnector]. That is the outermost wrapper around the driver, or the driver itself. It is "" if c is closed.
-func DriverPackage(c *sql.Conn) (path string) {
-	_ = c.Raw(func(safe any) error {
-		inner := reflect.TypeOf(safe.(*conn).inner)
-		if inner.Kind() == reflect.Pointer {
-			inner = inner.Elem()
-		}
-		path = inner.PkgPath()
-		return nil
-	})
-	return path
+func DriverPackage(c *sql.Conn) string {
+	own, err := unwrap(c)
+	if err != nil {
+		return ""
+	}
+	inner := reflect.TypeOf(own.inner)
+	if inner.Kind() == reflect.Pointer {
+		inner = inner.Elem()
+	}
+	return inner.PkgPath()
 }

@@ -1,0 +1,184 @@
+package safesql
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// settleFor is the least time before the store returns to a primary that it has left. Otherwise a proxy that
+// alternates between two writable servers would make each new connection void the answers of all others.
+const settleFor = time.Second
+
+// ErrFormerPrimary replaces the answer of a server that the store has left. The statement may have run there.
+var ErrFormerPrimary = errors.New("the connection leads to a former primary, which another server has replaced")
+
+// Failover is what a [Primary] needs from its store.
+type Failover struct {
+	// Identity is the SQL expression for [Answer.Server].
+	Identity string
+
+	// ReturnAfter is for how long after each commit the former primaries stay refused, even on new connections.
+	ReturnAfter time.Duration
+
+	// Open returns another database on the store's server.
+	Open func() (*sql.DB, error)
+
+	// DropIdle closes the store's idle connections.
+	DropIdle func()
+}
+
+// Answer is what the result of a statement shows about its server.
+type Answer struct {
+	// Server identifies a writable server. It is empty for a read-only one, and if the statement cannot tell.
+	Server string
+
+	// Committed reports a write that would have had to wait for a synchronous replica.
+	Committed bool
+}
+
+// Statement is a request on one connection.
+type Statement struct {
+	Run    func() (Answer, error)
+	Writes bool
+
+	// GiveUp cancels Run, which is waiting for a former primary.
+	GiveUp func()
+}
+
+// Primary keeps a store on one writable server. After a failover, a proxy or a name in DNS leads new connections to
+// the new primary, and may leave the old ones open. The former primary then answers with outdated rows.
+//
+// So answers identify their server. The first answer of another primary on a new connection ends the tenure of the
+// present one, before the caller sees that answer. From then on the older connections are refused.
+type Primary struct {
+	failover Failover
+	life     context.Context
+	looking  chan struct{} // It has one element during a look and the pause after it.
+
+	mu      sync.Mutex
+	current tenure
+	former  map[string]bool
+}
+
+// tenure is the time for which one server is the store's primary.
+type tenure struct {
+	server    string    // It is empty until a writable server has answered.
+	since     time.Time // when the server first answered
+	keptUntil time.Time // Before this, a former primary has to commit a write to take over.
+	lasts     context.Context
+	end       context.CancelCauseFunc
+}
+
+// NewPrimary returns a Primary that knows no server yet. It opens no connection after life has ended.
+func NewPrimary(life context.Context, failover Failover) *Primary {
+	p := &Primary{failover: failover, life: life, looking: make(chan struct{}, 1), former: map[string]bool{}}
+	p.current.lasts, p.current.end = context.WithCancelCause(life)
+	return p
+}
+
+// Tenure returns a context that ends when the store leaves its present primary, or is closed.
+func (p *Primary) Tenure() context.Context {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.current.lasts
+}
+
+// Send runs a statement on c, which is a connection of [Open] or [OpenConnector]. ctx is that of the statement.
+// After [ErrFormerPrimary] the caller must ignore what the statement has read, and close c for good.
+func (p *Primary) Send(ctx context.Context, c *sql.Conn, s Statement) error {
+	own, err := unwrap(c)
+	if err != nil {
+		return err
+	}
+	p.mu.Lock()
+	lasts, isDoubtful := p.current.lasts, p.predatesFailoverLocked(own)
+	p.mu.Unlock()
+
+	returned := make(chan struct{})
+	defer close(returned)
+	defer time.AfterFunc(hangsAfter, func() { p.watch(ctx, lasts, s, returned) }).Stop()
+	if isDoubtful { // The connection was being opened or used when the idle ones were closed.
+		if err := p.identify(ctx, c, own); err != nil {
+			return fmt.Errorf("%w (%w)", err, driver.ErrBadConn)
+		}
+	}
+	answer, err := s.Run()
+	if wasGivenUp := err != nil && ctx.Err() != nil && hasLeft(lasts); wasGivenUp {
+		return ErrFormerPrimary
+	}
+	if err != nil {
+		return err
+	}
+	return p.hear(own, answer)
+}
+
+func hasLeft(tenure context.Context) bool { return errors.Is(context.Cause(tenure), ErrFormerPrimary) }
+
+// identify asks where a connection leads.
+func (p *Primary) identify(ctx context.Context, c *sql.Conn, own *conn) error {
+	var server sql.NullString
+	if err := c.QueryRowContext(ctx, "SELECT "+p.failover.Identity).Scan(&server); err != nil {
+		return err
+	}
+	return p.hear(own, Answer{Server: server.String})
+}
+
+// hear returns [ErrFormerPrimary] unless the answer counts.
+func (p *Primary) hear(c *conn, answer Answer) error {
+	p.mu.Lock()
+	previous := p.current.lasts
+	counts := p.judgeLocked(c, answer)
+	if counts && answer.Committed {
+		p.current.keptUntil = time.Now().Add(p.failover.ReturnAfter)
+	}
+	hasMoved := p.current.lasts != previous
+	p.mu.Unlock()
+
+	if hasMoved {
+		p.failover.DropIdle()
+	}
+	if !counts {
+		return ErrFormerPrimary
+	}
+	return nil
+}
+
+// judgeLocked reports whether an answer counts, and makes its server the primary if so.
+func (p *Primary) judgeLocked(c *conn, answer Answer) bool {
+	switch {
+	case answer.Server == "":
+		return !p.predatesFailoverLocked(c)
+	case answer.Server == p.current.server:
+	case p.current.server == "":
+		p.current.server, p.current.since = answer.Server, time.Now()
+	case !p.succeedsLocked(c, answer):
+		return false
+	default:
+		p.former[p.current.server] = true
+		p.current.end(ErrFormerPrimary)
+		p.current = tenure{server: answer.Server, since: time.Now(), keptUntil: time.Now().Add(settleFor)}
+		p.current.lasts, p.current.end = context.WithCancelCause(p.life)
+	}
+	c.routedAt = p.current.since
+	return true
+}
+
+// succeedsLocked reports whether the other writable server that has answered is the next primary.
+func (p *Primary) succeedsLocked(c *conn, answer Answer) bool {
+	if hasOlderRoute := c.routedAt.Before(p.current.since); hasOlderRoute {
+		return false
+	}
+	// A cache of DNS may lead back to a server that lacks the recent writes. But an operator may also have reinstated it.
+	isReinstated := answer.Committed || !time.Now().Before(p.current.keptUntil)
+	return !p.former[answer.Server] || isReinstated
+}
+
+// predatesFailoverLocked reports whether c may lead to a former primary.
+func (p *Primary) predatesFailoverLocked(c *conn) bool {
+	return len(p.former) > 0 && c.routedAt.Before(p.current.since)
+}
