@@ -43,6 +43,14 @@
 // up those of all stores and programs on a host. An error of a callback in a tls.Config counts as a TLS error only if
 // it comes from crypto/tls or crypto/x509.
 //
+// # Failover
+//
+// Each read has the server_id of its server. When another writable server answers on a new connection, the store closes its older
+// connections and refuses their answers. After a write has hung for a second, the store opens a connection to see where it leads,
+// closes it, and repeats that every 3 s for a minute. A statement that hangs on the former primary then fails with
+// guard.ErrUnavailable. The store follows new connections back to a server that it has left once it has committed nothing
+// elsewhere for a second, since that server may have caught up.
+//
 // # Many processes on one name
 //
 // The writes to a name take turns, so waiters avoid them. A waiter writes to join the queue, and after that only when

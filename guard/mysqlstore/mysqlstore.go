@@ -43,6 +43,7 @@ var (
 // It sends nothing yet.
 //
 // The Store opens up to 16 connections of its own, and 16 more while those do not answer.
+// After a write has hung, it opens another from time to time, to look for a new primary.
 // It takes no *sql.DB, because the transactions of
 // the work could take all connections of a shared one, and keep a lock from being renewed.
 func Open(driver, dsn string) (*Store, error) {

@@ -25,8 +25,15 @@ const limitLockWaits = `SET SESSION lock_wait_timeout = 4, SESSION innodb_lock_w
 // maxTries is how often a statement is sent on bad connections, as [sql.DB] does and [sql.Conn] does not.
 const maxTries = 3
 
-// returnAfter is short because a former primary can catch up and take over again without a restart, and keeps its identity.
-const returnAfter = time.Second
+const (
+	// returnAfter is short because a former primary can catch up and take over again without a restart, and keeps its identity.
+	returnAfter = time.Second
+
+	// lookFor outlasts a failover. By default a semi-synchronous primary gives up on its replica after 10 s, and no write hangs then.
+	//
+	// Source: https://dev.mysql.com/doc/refman/8.4/en/replication-options-source.html#sysvar_rpl_semi_sync_source_timeout
+	lookFor = time.Minute
+)
 
 var errUnwanted = errors.New("nobody waits for this read any more")
 
@@ -57,7 +64,9 @@ func newPool(db *sql.DB, open func() (*sql.DB, error), logins *logins) *pool {
 	p.queue = &queue{db: db, connect: p.connect}
 	p.rights = map[string]*storekit.Access{"SELECT": {}, "INSERT": {}, "UPDATE": {}, "DELETE": {}}
 	p.life, p.end = context.WithCancel(untraced.Background)
-	p.primary = safesql.NewPrimary(p.life, safesql.Failover{Identity: identity, ReturnAfter: returnAfter, Open: open, DropIdle: p.dropIdle})
+	p.primary = safesql.NewPrimary(p.life, safesql.Failover{
+		Identity: identity, ReturnAfter: returnAfter, LookFor: lookFor, Open: open, DropIdle: p.dropIdle,
+	})
 	return p
 }
 

@@ -61,6 +61,16 @@
 // succeeds, the store gives up the slow ones and starts them again. After a login has run out of time, the store
 // tries one with a limit of three minutes, in case all are that slow.
 //
+// # Failover
+//
+// Each answer has the start time of its server. When another writable server answers on a new connection, the store closes its
+// older connections and refuses their answers. While a write has hung for a second, the store opens a connection to see where it
+// leads, closes it, and repeats that after 3 s. A statement that hangs on the former primary then fails with guard.ErrUnavailable.
+//
+// If new connections lead back to a server that the store has left, its answers stay refused until it commits a grant, a renewal or
+// a value, or until the store has committed nothing elsewhere for a minute. A process that has never heard from the former primary
+// cannot tell it from a new one. lib/pq keeps the socket of a commit that hangs, until the server ends that session.
+//
 // [migration and operation]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/postgresql.md
 // [guarantees]: https://github.com/holdfast-go/holdfast/blob/main/docs/guarantees.md
 // [The page on the schema]: https://github.com/holdfast-go/holdfast/blob/main/guard/pgstore/schema.md

@@ -63,6 +63,7 @@ var promises = map[string][]string{
 	},
 	"PostgreSQL with a failover": {
 		"internal/lab/stores/pgstore TestSynchronousReplicationKeepsLeasesOverAFailover",
+		"internal/lab/stores/failover TestACounterUnderALockContinuesOnTheNewPrimary",
 	},
 	"PostgreSQL with the data beside the locks, and sqlfence.Leases": {
 		"internal/lab/stores/pgstore TestNobodyGetsANameWhileATransactionReliesOnItsLease",
@@ -81,6 +82,7 @@ var promises = map[string][]string{
 		"internal/lab/stores/mysqlstore TestASlowHolderOutlastsManyWaitersWhoSeeNoOutage",
 	},
 	"MySQL with a failover": {
+		"internal/lab/stores/failover TestACounterUnderALockContinuesOnTheNewPrimary",
 		"internal/lab/stores/mysqlstore TestAReplicaIsRefusedUntilItIsPromotedAndThenHasTheLocks",
 	},
 	"ZooKeeper": {

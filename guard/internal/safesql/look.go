@@ -29,7 +29,7 @@ func (p *Primary) watch(ctx, tenure context.Context, s Statement, returned <-cha
 	for {
 		select {
 		case turn <- struct{}{}:
-			go p.lookAndPause()
+			go p.keepLooking(tenure)
 		case <-abandoned:
 			turn, abandoned = nil, nil
 		case <-returned:
@@ -43,13 +43,18 @@ func (p *Primary) watch(ctx, tenure context.Context, s Statement, returned <-cha
 	}
 }
 
-// lookAndPause ends the turn that its caller has taken.
-func (p *Primary) lookAndPause() {
+// keepLooking looks at least once, and for [Failover.LookFor]. Then it ends the turn that its caller has taken.
+func (p *Primary) keepLooking(tenure context.Context) {
 	defer func() { <-p.looking }()
-	_ = p.look() // A failover may be under way, so an error says nothing.
-	select {
-	case <-time.After(lookPause):
-	case <-p.life.Done():
+	for until := time.Now().Add(p.failover.LookFor); ; {
+		_ = p.look() // A failover may be under way, so an error says nothing.
+		select {
+		case <-time.After(lookPause):
+		case <-p.life.Done():
+		}
+		if tenure.Err() != nil || !time.Now().Before(until) {
+			return
+		}
 	}
 }
 

@@ -25,6 +25,9 @@ type Failover struct {
 	// ReturnAfter is for how long after each commit the former primaries stay refused, even on new connections.
 	ReturnAfter time.Duration
 
+	// LookFor is how long the store looks for another primary even if the write that hung has ended.
+	LookFor time.Duration
+
 	// Open returns another database on the store's server.
 	Open func() (*sql.DB, error)
 
@@ -58,7 +61,7 @@ type Statement struct {
 type Primary struct {
 	failover Failover
 	life     context.Context
-	looking  chan struct{} // It has one element during a look and the pause after it.
+	looking  chan struct{} // It has one element while the store looks for another primary.
 
 	mu      sync.Mutex
 	current tenure
