@@ -58,6 +58,8 @@ func (s *server) QueryContext(_ context.Context, query string, args []driver.Nam
 	switch {
 	case strings.Contains(query, "holdfast_acquire") && strings.Contains(args[0].Value.(string), "taken"):
 		return &row{"held", 1, 1, 1, 1000, false, "rival", "", "", false, "primary"}, nil
+	case strings.Contains(query, "holdfast_acquire") && strings.Contains(args[0].Value.(string), "queued"):
+		return &row{"held", 1, 1, 1, 1000, true, "rival", "", "", false, "primary"}, nil
 	case strings.Contains(query, "holdfast_acquire"):
 		return &row{"granted", 1, 1, 1, 0, false, "", "", "", false, "primary"}, nil
 	case strings.Contains(query, "holdfast_renew"):
