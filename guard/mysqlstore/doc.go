@@ -51,6 +51,10 @@
 // guard.ErrUnavailable. The store follows new connections back to a server that it has left once it has committed nothing
 // elsewhere for a second, since that server may have caught up.
 //
+// The server keeps the session of a commit that waits for a semi-synchronous replica, even if its client has left. So while the
+// status variables show that no replica confirms anything, such a write keeps its connection, and the store opens none in its
+// place. Reads can then fail for lack of a connection.
+//
 // # Many processes on one name
 //
 // The writes to a name take turns, so waiters avoid them. A waiter writes to join the queue, and after that only when

@@ -46,6 +46,7 @@ type pool struct {
 	queue   *queue
 	logins  *logins
 
+	semiSync  semiSync
 	connector bool // The user's connector makes the connections.
 
 	// Each verb needs a right of its own, so a read that succeeds says nothing about a write.
@@ -65,7 +66,7 @@ func newPool(db *sql.DB, open func() (*sql.DB, error), logins *logins) *pool {
 	p.rights = map[string]*storekit.Access{"SELECT": {}, "INSERT": {}, "UPDATE": {}, "DELETE": {}}
 	p.life, p.end = context.WithCancel(untraced.Background)
 	p.primary = safesql.NewPrimary(p.life, safesql.Failover{
-		Identity: identity, ReturnAfter: returnAfter, LookFor: lookFor, Open: open, DropIdle: p.dropIdle,
+		Identity: identity, ReturnAfter: returnAfter, LookFor: lookFor, Open: open, Examine: p.semiSync.examine, DropIdle: p.dropIdle,
 	})
 	return p
 }
@@ -131,11 +132,12 @@ func (p *pool) run(ctx context.Context, verb string, statement statement) error 
 // sendOn runs a statement and gives its connection back. Silence counts from here, since the time of a slow
 // login says nothing about the idle connections, which may have just been opened.
 func (p *pool) sendOn(conn *sql.Conn, verb string, statement statement) error {
-	ctx, cancel := context.WithTimeout(p.life, storekit.CallLimit)
+	writes := verb != "SELECT"
+	ctx, cancel := p.limit(writes)
 	defer cancel()
 	silence := time.AfterFunc(time.Second, p.dropIdle)
 	err := p.primary.Send(ctx, conn, safesql.Statement{
-		Writes: verb != "SELECT",
+		Writes: writes,
 		Run:    func() (safesql.Answer, error) { return statement(ctx, conn) },
 		GiveUp: cancel,
 	})
@@ -147,6 +149,14 @@ func (p *pool) sendOn(conn *sql.Conn, verb string, statement statement) error {
 	}
 	_ = conn.Close()
 	return err
+}
+
+// limit returns the context of a statement, at whose end the driver closes the connection.
+func (p *pool) limit(writes bool) (context.Context, context.CancelFunc) {
+	if writes {
+		return p.semiSync.limitWrite(p.life)
+	}
+	return context.WithTimeout(p.life, storekit.CallLimit)
 }
 
 // query is like queryPrimary, for rows that do not identify their server.

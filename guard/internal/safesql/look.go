@@ -77,6 +77,9 @@ func (p *Primary) look() error {
 		if err != nil {
 			return err
 		}
-		return p.identify(ctx, c, own)
+		if err := p.identify(ctx, c, own); err != nil || p.failover.Examine == nil {
+			return err
+		}
+		return p.failover.Examine(ctx, c)
 	})
 }

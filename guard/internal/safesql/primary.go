@@ -31,6 +31,9 @@ type Failover struct {
 	// Open returns another database on the store's server.
 	Open func() (*sql.DB, error)
 
+	// Examine is optional. It gets the connection of each look whose answer counts.
+	Examine func(context.Context, *sql.Conn) error
+
 	// DropIdle closes the store's idle connections.
 	DropIdle func()
 }

@@ -198,3 +198,29 @@ func TestAPrimaryThatWaitsForItsReplicaKeepsItsConnections(t *testing.T) {
 		require.NoError(t, <-saved)
 	})
 }
+
+// MySQL keeps the session of a commit that its client has given up.
+func TestAPrimaryThatWaitsForItsReplicaGetsNoMoreSessionsAfterTheCallsHaveFailed(t *testing.T) {
+	t.Parallel()
+	onEachPair(t, func(t *testing.T, servers pair) {
+		p := startProcess(t, servers)
+		servers.replication.Stall()
+		for _, wait := range []time.Duration{time.Minute, 4 * time.Second} {
+			ctx, cancel := context.WithTimeout(t.Context(), wait)
+			var calls sync.WaitGroup
+			for range 40 {
+				calls.Go(func() {
+					_, err := p.Acquire(ctx, request(rand.Text()))
+					assert.Error(t, err)
+				})
+			}
+			calls.Wait()
+			cancel()
+		}
+		assert.LessOrEqual(t, servers.sessions(), 32+1)
+
+		servers.replication.Pass()
+		isGranted := func() bool { _, err := p.Acquire(t.Context(), request(rand.Text())); return err == nil }
+		require.Eventually(t, isGranted, time.Minute, time.Millisecond)
+	})
+}

@@ -34,6 +34,7 @@ type pair struct {
 	first, second string // the addresses of the primary and the replica
 	replication   *link.Link
 	promote       func()
+	sessions      func() int // of the stores on the first server
 	open          func(address string) store
 }
 
@@ -67,6 +68,12 @@ func execute(t *testing.T, db *sql.DB, statements ...string) {
 func awaitRow(t *testing.T, db *sql.DB, query string) {
 	t.Helper()
 	require.Eventually(t, func() bool { return len(firstRow(t, db, query)) > 0 }, time.Minute, 10*time.Millisecond, query)
+}
+
+func count(t *testing.T, db *sql.DB, from string) (n int) {
+	t.Helper()
+	require.NoError(t, db.QueryRowContext(t.Context(), "SELECT count(*) FROM "+from).Scan(&n))
+	return n
 }
 
 func firstRow(t *testing.T, db *sql.DB, query string) []string {
@@ -109,6 +116,7 @@ func postgresPair(t *testing.T, driver string) pair {
 	awaitRow(t, primary, "SELECT 1 FROM pg_stat_replication WHERE state = 'streaming' AND sync_state = 'sync'")
 	execute(t, primary, "CHECKPOINT") // It is the checkpointer that makes the setting effective.
 
+	p.sessions = func() int { return count(t, primary, "pg_stat_activity WHERE usename = 'app'") }
 	p.promote = func() { sqltest.Open(t, "pgx", url("postgres", p.second), "SELECT pg_promote()") }
 	p.open = func(address string) store {
 		s, err := pgstore.Open(driver, url("app", address))
@@ -145,6 +153,9 @@ func mysqlPair(t *testing.T, flavor mysqlserver.Flavor) pair {
 	awaitRow(t, primary, inDialect("SHOW GLOBAL STATUS WHERE Variable_name = 'Rpl_semi_sync_master_clients' AND Value = '1'"))
 	execute(t, primary, mysqlstore.Schema())
 
+	p.sessions = func() int {
+		return count(t, primary, "information_schema.processlist WHERE db IS NOT NULL AND id <> CONNECTION_ID()")
+	}
 	p.promote = func() {
 		awaitRow(t, replica, "SELECT 1 FROM information_schema.processlist WHERE state LIKE '% has read all relay log%'")
 		execute(t, replica, "SET GLOBAL read_only = 0")
