@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/recheck"
 	"github.com/holdfast-go/holdfast/guard/internal/renew"
 	"github.com/holdfast-go/holdfast/guard/internal/undo"
+	"github.com/holdfast-go/holdfast/internal/optional"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
@@ -65,6 +66,9 @@ func newCore(store Store) *core {
 	c.refusing = make(chan struct{})
 	c.aborting, c.abort = context.WithCancel(context.Background())
 	c.health = c.store.newMonitor()
+	if counter, ok := As[optional.FailoverCounter](store); ok {
+		c.renewer.Failovers = counter.Failovers
+	}
 	c.undos = c.newUndoQueue()
 	c.identity = c
 	if reflect.ValueOf(store).Comparable() {

@@ -214,3 +214,48 @@ func TestALossAfterSilenceHasTheAdviceOfTheStoreOrOfItsNodes(t *testing.T) {
 		assert.Equal(t, "the pool is full", adviser.SilenceAdvice())
 	})
 }
+
+// failingOver counts its failovers, as the SQL stores do.
+type failingOver struct {
+	guard.Store
+
+	failovers *atomic.Int32
+}
+
+func (s failingOver) Failovers() int { return int(s.failovers.Load()) }
+
+func TestAllLeasesAreRenewedOnceSoonAfterAFailover(t *testing.T) {
+	for name, wrap := range map[string]func(guard.Store) (guard.Store, error){
+		"alone": func(s guard.Store) (guard.Store, error) { return s, nil },
+		"in a Redlock": func(s guard.Store) (guard.Store, error) {
+			return redlock.New([]guard.Store{newFaults(), s, newFaults()})
+		},
+	} {
+		bubble(t, func(t *testing.T) {
+			var failovers atomic.Int32
+			store, err := wrap(failingOver{newFaults(), &failovers})
+			require.NoError(t, err)
+			g := newGuard(t, store)
+			ends := map[*guard.Lock]time.Time{}
+			for _, key := range []string{"a", "b"} {
+				l, err := guard.Acquire(t.Context(), g.Name(key))
+				require.NoError(t, err)
+				defer l.Release()
+				ends[l] = l.Until()
+			}
+			requireRenewed := func(want bool) {
+				for l, end := range ends {
+					require.Equal(t, want, l.Until().After(end), name)
+					ends[l] = l.Until()
+				}
+			}
+			time.Sleep(2 * time.Second)
+			requireRenewed(false)
+			failovers.Add(1)
+			time.Sleep(300 * time.Millisecond)
+			requireRenewed(true)
+			time.Sleep(5 * time.Second)
+			requireRenewed(false)
+		})
+	}
+}

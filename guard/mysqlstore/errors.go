@@ -93,6 +93,9 @@ func (p *pool) classify(verb string, err error) error {
 	case errors.As(err, new(unsentError)), errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return err // The idle connections may be new. After a silent statement, sendOn has dropped the old ones.
 	}
+	if errors.Is(err, errReadOnly) {
+		p.primary.StepDown()
+	}
 	p.dropIdle()
 	if errors.Is(err, errAutocommit) {
 		return p.refusal(err)

@@ -36,6 +36,7 @@ var builtInTLS = []string{"0", "1", "false", "true", "skip-verify", "preferred"}
 
 var (
 	_ optional.AgeTolerator    = (*Store)(nil)
+	_ optional.FailoverCounter = (*Store)(nil)
 	_ optional.CommandTargeter = (*Store)(nil)
 )
 
@@ -100,6 +101,9 @@ func newStore(open func() (*sql.DB, error), logins *logins) (*Store, error) {
 
 // Close closes the connections. Close the Guard first, since it releases its locks.
 func (s *Store) Close() error { return errors.Join(s.locks.Close(), s.table.close()) }
+
+// Failovers returns how often the Store has moved to another primary; see [guard.Store].
+func (s *Store) Failovers() int { return s.table.primary.Moves() }
 
 // Address implements [guard.Checker]. It is empty if the DSN names no server, and after [OpenConnector].
 func (s *Store) Address() string { return s.address }

@@ -137,9 +137,10 @@ func (p *pool) sendOn(conn *sql.Conn, verb string, statement statement) error {
 	defer cancel()
 	silence := time.AfterFunc(time.Second, p.dropIdle)
 	err := p.primary.Send(ctx, conn, safesql.Statement{
-		Writes: writes,
-		Run:    func() (safesql.Answer, error) { return statement(ctx, conn) },
-		GiveUp: cancel,
+		Writes:      writes,
+		IsAnonymous: writes,
+		Run:         func() (safesql.Answer, error) { return statement(ctx, conn) },
+		GiveUp:      cancel,
 	})
 	silence.Stop()
 	// A session keeps the expired password and the database-wide rights that it had at its login.

@@ -23,6 +23,7 @@ type semiSyncPair struct {
 
 	commit             time.Duration
 	isPromoted         atomic.Bool  // New connections lead to the second server.
+	readOnly           atomic.Int64 // This server has been demoted.
 	isUnreachable      atomic.Bool  // New connections fail.
 	waiting, confirmed atomic.Int64 // the status variables
 	confirmsOthers     bool         // Commits of other clients are confirmed between any two looks.
@@ -80,6 +81,9 @@ func (c *semiSyncConn) QueryContext(ctx context.Context, query string, args []dr
 	}
 	rows, err := c.freeNames.QueryContext(ctx, query, args)
 	rows.(*oneRow).values[1] = c.serverID
+	if c.readOnly.Load() == c.serverID {
+		rows.(*oneRow).values[1] = nil
+	}
 	return rows, err
 }
 
@@ -164,5 +168,19 @@ func TestAGrantOfAFormerPrimaryDoesNotCount(t *testing.T) {
 		require.ErrorContains(t, err, "former primary")
 		assert.Zero(t, p.toFirst.Load())
 		require.NoError(t, acquire(t.Context(), s))
+	})
+}
+
+func TestAPlannedSwitchBackIsFollowedAtOnce(t *testing.T) {
+	p := &semiSyncPair{commit: time.Millisecond}
+	onSemiSyncPair(t, p, func(t *testing.T, s *mysqlstore.Store) {
+		require.NoError(t, acquire(t.Context(), s))
+		for i, demoted := range []int64{1, 2} {
+			p.readOnly.Store(demoted)
+			p.isPromoted.Store(demoted == 1)
+			require.ErrorContains(t, acquire(t.Context(), s), "read-only")
+			require.NoError(t, acquire(t.Context(), s))
+			assert.Equal(t, i+1, s.Failovers())
+		}
 	})
 }

@@ -63,13 +63,16 @@
 //
 // # Failover
 //
-// Each answer has the start time of its server. When another writable server answers on a new connection, the store closes its
-// older connections and refuses their answers. While a write has hung for a second, the store opens a connection to see where it
-// leads, closes it, and repeats that after 3 s. A statement that hangs on the former primary then fails with guard.ErrUnavailable.
+// The store tells servers apart by their start time, which each answer includes. When another writable server answers on a new
+// connection, the store closes its older connections and refuses their answers, and the Guard renews its leases. A statement that
+// hangs on the former primary then fails with guard.ErrUnavailable. While a write has taken more than a second, the store opens a
+// connection to see where it leads, closes it, and repeats that after 3 s. It does so on a link that is that slow, too.
 //
-// If new connections lead back to a server that the store has left, its answers stay refused until it commits a grant, a renewal or
-// a value, or until the store has committed nothing elsewhere for a minute. A process that has never heard from the former primary
-// cannot tell it from a new one. lib/pq keeps the socket of a commit that hangs, until the server ends that session.
+// New connections may lead back to a server that the store has left. Its answers are then refused for a second after the move, and
+// for a minute after each of the store's commits on the new primary. That ends early if the former primary commits a grant, a
+// renewal or a value. A process that has never heard from the former primary cannot tell it from a new one.
+//
+// lib/pq keeps the socket of a commit that hangs on a former primary, until the server ends that session.
 //
 // [migration and operation]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/postgresql.md
 // [guarantees]: https://github.com/holdfast-go/holdfast/blob/main/docs/guarantees.md

@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// identity is the start time of a writable server, and empty for another. Every role may read it. The timeline would
-	// begin again after an upgrade or a restore, and its functions fail on a standby.
+	// identity is the start time of a writable server, and empty for another. By default every role may read it. The timeline
+	// would begin again after an upgrade or a restore, and its functions fail on a standby.
 	//
 	// Source: https://www.postgresql.org/docs/current/functions-info.html#FUNCTIONS-INFO-SESSION
 	identity = `CASE current_setting('transaction_read_only') WHEN 'off' THEN extract(epoch FROM pg_postmaster_start_time())::text ELSE '' END`
@@ -16,6 +16,9 @@ const (
 	// with the same identity lacks them. A holder at the default TTL commits several times within it.
 	returnAfter = time.Minute
 )
+
+// Failovers returns how often the Store has moved to another primary, which includes a restart; see [guard.Store].
+func (s *Store) Failovers() int { return s.pool.primary.Moves() }
 
 // dropIdle closes the connections that no statement is using.
 func (p *pool) dropIdle() {

@@ -31,6 +31,16 @@ func (q *quorum) SilenceAdvice() string {
 	return ""
 }
 
+// Failovers returns the sum of those of the nodes, see [guard.Store].
+func (q *quorum) Failovers() (sum int) {
+	for _, n := range q.nodes {
+		if store, ok := guard.As[optional.FailoverCounter](n.Store); ok {
+			sum += store.Failovers()
+		}
+	}
+	return sum
+}
+
 // mostRounds is how often the slowest request asks the nodes: a holder's Load that repairs and seals the value.
 const mostRounds = 7
 

@@ -16,6 +16,7 @@ type All interface {
 	AgeTolerator
 	SilenceAdviser
 	RequestLimiter
+	FailoverCounter
 	CommandTargeter
 	BreakCommander
 }
@@ -44,6 +45,11 @@ type SilenceAdviser interface {
 // such a request again before the result has passed would only throw its progress away. Other stores count as 0.
 type RequestLimiter interface {
 	RequestLimit() time.Duration
+}
+
+// FailoverCounter says how often the store has moved to another primary. Other stores count as 0.
+type FailoverCounter interface {
+	Failovers() int
 }
 
 // CommandTargeter says how the holdfast command reaches the store, or returns an empty kind. The URLs are left out if they

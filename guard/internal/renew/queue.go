@@ -47,7 +47,8 @@ func (r *Renewer) arm(now Moment) {
 	if !r.rings.IsZero() && !next.Before(r.rings) {
 		return
 	}
-	if check := now.Add(sleepCheck); canSleep && check.Before(next) {
+	polls := canSleep || r.Failovers != nil
+	if check := now.Add(sleepCheck); polls && check.Before(next) {
 		next = check
 	}
 	r.rings = next
@@ -57,18 +58,22 @@ func (r *Renewer) arm(now Moment) {
 // tick does what is due. Renewals go out a little early together with others.
 func (r *Renewer) tick() {
 	var lost []*Lease
+	failovers := 0
+	if r.Failovers != nil {
+		failovers = r.Failovers()
+	}
 	r.mu.Lock()
 	r.rings = time.Time{}
 	now := lookClosely()
-	if now.sleptSince(r.seen) > 0 {
-		for len(r.backlog) > 0 { // Their ends have moved.
+	if endsMayHaveMoved := now.sleptSince(r.seen) > 0 || failovers != r.failovers; endsMayHaveMoved {
+		for len(r.backlog) > 0 {
 			r.due.put(r.backlog[0], now.Time)
 		}
 		for _, l := range r.due { // all at one time are a heap
 			l.next = now.Time
 		}
 	}
-	r.seen = now
+	r.seen, r.failovers = now, failovers
 	for len(r.due) > 0 {
 		l := r.due[0]
 		end, early := l.term.end(now), min(l.ttl/75, together)

@@ -57,11 +57,15 @@ type Holder interface {
 
 // Renewer renews leases. The zero Renewer is ready; all methods may be called concurrently.
 type Renewer struct {
-	mu    sync.Mutex
-	due   queue
-	timer *time.Timer
-	rings time.Time // when the timer fires; zero if it is stopped
-	seen  Moment    // the last look at the clock
+	// Failovers is optional, and is set before the first Add. It is polled every sleepCheck, and a change makes all leases due.
+	Failovers func() int
+
+	mu        sync.Mutex
+	failovers int // the last result of Failovers
+	due       queue
+	timer     *time.Timer
+	rings     time.Time // when the timer fires; zero if it is stopped
+	seen      Moment    // the last look at the clock
 	flow
 }
 

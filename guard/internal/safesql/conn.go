@@ -18,7 +18,8 @@ type conn struct {
 	broken error     // the panic after which its state is unknown
 
 	// routedAt is when the dial began, or when the latest [tenure] began whose server has answered here.
-	routedAt time.Time
+	routedAt     time.Time
+	isIdentified bool // A primary has answered here.
 }
 
 // unwrap returns the connection behind c, for use while c is checked out.

@@ -77,7 +77,11 @@ func (p *Primary) look() error {
 		if err != nil {
 			return err
 		}
-		if err := p.identify(ctx, c, own); err != nil || p.failover.Examine == nil {
+		answer, err := p.identify(ctx, c)
+		if err != nil {
+			return err
+		}
+		if err := p.hear(own, answer); err != nil || p.failover.Examine == nil {
 			return err
 		}
 		return p.failover.Examine(ctx, c)

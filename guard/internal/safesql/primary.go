@@ -52,6 +52,9 @@ type Statement struct {
 	Run    func() (Answer, error)
 	Writes bool
 
+	// IsAnonymous is set if Run cannot tell its server. A write then needs a connection that has identified it before.
+	IsAnonymous bool
+
 	// GiveUp cancels Run, which is waiting for a former primary.
 	GiveUp func()
 }
@@ -69,6 +72,7 @@ type Primary struct {
 	mu      sync.Mutex
 	current tenure
 	former  map[string]bool
+	moves   int
 }
 
 // tenure is the time for which one server is the store's primary.
@@ -94,6 +98,20 @@ func (p *Primary) Tenure() context.Context {
 	return p.current.lasts
 }
 
+// Moves returns how often the store has left a primary.
+func (p *Primary) Moves() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.moves
+}
+
+// StepDown notes that the primary has become read-only, so a former one may take over at once.
+func (p *Primary) StepDown() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.current.keptUntil = time.Time{}
+}
+
 // Send runs a statement on c, which is a connection of [Open] or [OpenConnector]. ctx is that of the statement.
 // After [ErrFormerPrimary] the caller must ignore what the statement has read, and close c for good.
 func (p *Primary) Send(ctx context.Context, c *sql.Conn, s Statement) error {
@@ -102,17 +120,22 @@ func (p *Primary) Send(ctx context.Context, c *sql.Conn, s Statement) error {
 		return err
 	}
 	p.mu.Lock()
-	lasts, isDoubtful := p.current.lasts, p.predatesFailoverLocked(own)
+	isDoubtful := p.predatesFailoverLocked(own) // It was being opened or used when the idle connections were closed.
 	p.mu.Unlock()
-
-	returned := make(chan struct{})
-	defer close(returned)
-	defer time.AfterFunc(hangsAfter, func() { p.watch(ctx, lasts, s, returned) }).Stop()
-	if isDoubtful { // The connection was being opened or used when the idle ones were closed.
-		if err := p.identify(ctx, c, own); err != nil {
+	writesBlindly := s.Writes && s.IsAnonymous && !own.isIdentified // The next read could go to a server without that write.
+	if isDoubtful || writesBlindly {
+		question := Statement{Run: func() (Answer, error) { return p.identify(ctx, c) }, GiveUp: s.GiveUp}
+		if err := p.send(ctx, own, question); err != nil {
 			return fmt.Errorf("%w (%w)", err, driver.ErrBadConn)
 		}
 	}
+	return p.send(ctx, own, s)
+}
+
+func (p *Primary) send(ctx context.Context, own *conn, s Statement) error {
+	lasts, returned := p.Tenure(), make(chan struct{})
+	defer close(returned)
+	defer time.AfterFunc(hangsAfter, func() { p.watch(ctx, lasts, s, returned) }).Stop()
 	answer, err := s.Run()
 	if wasGivenUp := err != nil && ctx.Err() != nil && hasLeft(lasts); wasGivenUp {
 		return ErrFormerPrimary
@@ -126,23 +149,21 @@ func (p *Primary) Send(ctx context.Context, c *sql.Conn, s Statement) error {
 func hasLeft(tenure context.Context) bool { return errors.Is(context.Cause(tenure), ErrFormerPrimary) }
 
 // identify asks where a connection leads.
-func (p *Primary) identify(ctx context.Context, c *sql.Conn, own *conn) error {
+func (p *Primary) identify(ctx context.Context, c *sql.Conn) (Answer, error) {
 	var server sql.NullString
-	if err := c.QueryRowContext(ctx, "SELECT "+p.failover.Identity).Scan(&server); err != nil {
-		return err
-	}
-	return p.hear(own, Answer{Server: server.String})
+	err := c.QueryRowContext(ctx, "SELECT "+p.failover.Identity).Scan(&server)
+	return Answer{Server: server.String}, err
 }
 
 // hear returns [ErrFormerPrimary] unless the answer counts.
 func (p *Primary) hear(c *conn, answer Answer) error {
 	p.mu.Lock()
-	previous := p.current.lasts
+	moves := p.moves
 	counts := p.judgeLocked(c, answer)
 	if counts && answer.Committed {
 		p.current.keptUntil = time.Now().Add(p.failover.ReturnAfter)
 	}
-	hasMoved := p.current.lasts != previous
+	hasMoved := p.moves != moves
 	p.mu.Unlock()
 
 	if hasMoved {
@@ -165,12 +186,13 @@ func (p *Primary) judgeLocked(c *conn, answer Answer) bool {
 	case !p.succeedsLocked(c, answer):
 		return false
 	default:
+		p.moves++
 		p.former[p.current.server] = true
 		p.current.end(ErrFormerPrimary)
 		p.current = tenure{server: answer.Server, since: time.Now(), keptUntil: time.Now().Add(settleFor)}
 		p.current.lasts, p.current.end = context.WithCancelCause(p.life)
 	}
-	c.routedAt = p.current.since
+	c.routedAt, c.isIdentified = p.current.since, true
 	return true
 }
 
@@ -186,5 +208,5 @@ func (p *Primary) succeedsLocked(c *conn, answer Answer) bool {
 
 // predatesFailoverLocked reports whether c may lead to a former primary.
 func (p *Primary) predatesFailoverLocked(c *conn) bool {
-	return len(p.former) > 0 && c.routedAt.Before(p.current.since)
+	return p.moves > 0 && c.routedAt.Before(p.current.since)
 }

@@ -121,7 +121,7 @@ func (p *proxy) send(conn *sql.Conn, s statement) error {
 		callerCtx, cancel = context.WithTimeout(ctx, s.callerLeaves)
 		defer cancel()
 	}
-	return p.primary.Send(callerCtx, conn, safesql.Statement{Writes: s.writes, GiveUp: giveUp, Run: func() (safesql.Answer, error) {
+	run := func() (safesql.Answer, error) {
 		answer := safesql.Answer{Committed: s.writes}
 		err := conn.QueryRowContext(ctx, "statement").Scan(&answer.Server)
 		if s.isAnonymous {
@@ -133,7 +133,8 @@ func (p *proxy) send(conn *sql.Conn, s statement) error {
 		case <-ctx.Done():
 			return answer, ctx.Err()
 		}
-	}})
+	}
+	return p.primary.Send(callerCtx, conn, safesql.Statement{Run: run, Writes: s.writes, IsAnonymous: s.isAnonymous, GiveUp: giveUp})
 }
 
 // start returns once the statement is in flight.
@@ -247,5 +248,20 @@ func TestEachFurtherPrimaryIsAcceptedAtOnce(t *testing.T) {
 		for _, server := range []string{"first", "second", "third"} {
 			require.NoError(t, p.send(p.use(server), write))
 		}
+	})
+}
+
+func TestAnAnonymousWriteIdentifiesANewConnectionOnce(t *testing.T) {
+	behindProxy(t, 0, func(t *testing.T, p *proxy) {
+		anonymous := statement{writes: true, isAnonymous: true}
+		toFirst := p.use("first")
+		require.NoError(t, p.send(toFirst, anonymous))
+		assert.EqualValues(t, 2, p.queries.Load(), "a read has identified this connection")
+
+		toSecond := p.connectTo("second")
+		require.NoError(t, p.send(toSecond, anonymous))
+		require.NoError(t, p.send(toSecond, anonymous))
+		assert.EqualValues(t, 2+3, p.queries.Load())
+		require.ErrorIs(t, p.send(toFirst, read), safesql.ErrFormerPrimary)
 	})
 }

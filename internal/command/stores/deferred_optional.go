@@ -62,6 +62,14 @@ func (d *Deferred) RequestLimit() time.Duration {
 	return 0
 }
 
+// Failovers implements [optional.FailoverCounter].
+func (d *Deferred) Failovers() int {
+	if store, ok := partOf[optional.FailoverCounter](d); ok {
+		return store.Failovers()
+	}
+	return 0
+}
+
 // CommandTarget implements [optional.CommandTargeter].
 func (d *Deferred) CommandTarget() (kind string, urls, flags []string) {
 	if store, ok := partOf[optional.CommandTargeter](d); ok {

@@ -28,16 +28,19 @@ func (complete) MayGrantLate(owner string) bool                 { return owner =
 func (complete) AgeTolerance() time.Duration                    { return time.Second }
 func (complete) SilenceAdvice() string                          { return "advice" }
 func (complete) RequestLimit() time.Duration                    { return time.Minute }
+func (complete) Failovers() int                                 { return 2 }
 func (complete) CommandTarget() (string, []string, []string)    { return "Redis", nil, nil }
 func (complete) BreakCommand(name string, _ fence.Token) string { return "DEL " + name }
 
 func resultsOf(s optional.All) []any {
 	kind, _, _ := s.CommandTarget()
-	return []any{s.Shard("a"), s.MayGrantLate("owner"), s.AgeTolerance(), s.SilenceAdvice(), s.RequestLimit(), kind, s.BreakCommand("a", 1)}
+	return []any{
+		s.Shard("a"), s.MayGrantLate("owner"), s.AgeTolerance(), s.SilenceAdvice(), s.RequestLimit(), s.Failovers(), kind, s.BreakCommand("a", 1),
+	}
 }
 
 func TestDeferredHasTheOptionalMethodsOfItsStore(t *testing.T) {
-	none := []any{"", false, time.Duration(math.MaxInt64), "", time.Duration(0), "", ""}
+	none := []any{"", false, time.Duration(math.MaxInt64), "", time.Duration(0), 0, "", ""}
 	for name, tc := range map[string]struct {
 		store stores.Backend
 		err   error
