@@ -113,7 +113,7 @@ func TestAHolderOutlastsAFailoverOfThirteenSecondsThatLeavesTheFormerPrimaryRunn
 	for name, meanwhile := range map[string]dial{"led to the former primary": quickDial, "refused": refusedDial, "hanging": hangingDial} {
 		for _, process := range []struct{ busy, ignoresContext bool }{{}, {busy: true}, {ignoresContext: true}, {busy: true, ignoresContext: true}} {
 			for gap := time.Second; gap <= 13*time.Second; gap += tier.Pick(6*time.Second, 500*time.Millisecond) {
-				c := &cluster{network: network{ignoresContext: process.ignoresContext}}
+				c := &cluster{ignoresContext: process.ignoresContext}
 				onCluster(t, c, func(t *testing.T, s *pgstore.Store) {
 					defer keepReading(t.Context(), s)()
 					err := holdThrough(t, s, 8, process.busy, func() {
@@ -162,7 +162,7 @@ func TestAnotherPrimaryKeepsTheConnectionOnWhichItHasAnswered(t *testing.T) {
 }
 
 func TestCommitsThatLibPqCannotGiveUpTakeNoRoomFromTheNewPrimary(t *testing.T) {
-	c := &cluster{network: network{ignoresContext: true}}
+	c := &cluster{ignoresContext: true}
 	onCluster(t, c, func(t *testing.T, s *pgstore.Store) {
 		openAll(t, s, 8)
 		c.superseded.Store(1)
