@@ -60,6 +60,9 @@ func (won) RowsAffected() (int64, error) { return 1, nil }
 
 func (f *freeNames) QueryContext(ctx context.Context, query string, _ []driver.NamedValue) (driver.Rows, error) {
 	_, err := f.ExecContext(ctx, query, nil)
+	if asksOnlyForIdentity := !strings.Contains(query, "holdfast"); asksOnlyForIdentity {
+		return &someRows{{true}}, err
+	}
 	return &oneRow{[]driver.Value{time.Now().UnixMicro(), true, !f.manual.Load(), "x", "v", `{"format":1}`, nil, nil}}, err
 }
 

@@ -40,6 +40,7 @@ var errUnwanted = errors.New("nobody waits for this read any more")
 // pool runs statements and classifies their errors.
 type pool struct {
 	db      *sql.DB
+	idle    safesql.Idle
 	primary *safesql.Primary
 	life    context.Context
 	end     context.CancelFunc
@@ -77,10 +78,7 @@ func (p *pool) close() error {
 }
 
 // dropIdle follows a failure or a long silence, since the other connections lead to the same server.
-func (p *pool) dropIdle() {
-	p.db.SetMaxIdleConns(0)
-	p.db.SetMaxIdleConns(connections)
-}
+func (p *pool) dropIdle() { p.idle.Drop(p.db, connections) }
 
 // connect takes an idle connection, or dials.
 func (p *pool) connect() (*sql.Conn, error) {

@@ -23,9 +23,7 @@ func (s *Store) Failovers() int { return s.pool.primary.Moves() }
 // dropIdle closes the connections that no statement is using.
 func (p *pool) dropIdle() {
 	p.kept.Swap(nil).release()
-	db := p.now.Load()
-	db.SetMaxIdleConns(0)
-	db.SetMaxIdleConns(connections)
+	p.idle.Drop(p.now.Load(), connections)
 }
 
 // abandon replaces db, on which a statement waits for a former primary. lib/pq would never give that connection back.

@@ -30,6 +30,7 @@ var errDead = errors.New("its connection is dead")
 // them, and no error tells of it: then others take their place.
 type pool struct {
 	connect func() (*sql.DB, error)
+	idle    safesql.Idle
 	primary *safesql.Primary
 	now     atomic.Pointer[sql.DB]
 	kept    atomic.Pointer[keptConn]

@@ -28,9 +28,10 @@ var (
 // That database has no limit and keeps no idle connection. So it calls the driver only to connect and
 // to close, on the goroutine that asks for it, and a panic there costs it nothing.
 type connector struct {
-	plain  *sql.DB
-	login  Login
-	closed chan struct{}
+	plain *sql.DB
+	login Login
+	life  context.Context // It ends with Close.
+	end   context.CancelFunc
 
 	shortSpare, longSpare chan struct{} // Each has one element during such a dial.
 	spares                chan dialed   // It carries their connections.
@@ -41,8 +42,9 @@ func newConnector(plain *sql.DB, login Login) connector {
 	if login.Around == nil {
 		login.Around = func(_ context.Context, login func() error) error { return login() }
 	}
+	life, end := context.WithCancel(context.Background())
 	return connector{
-		plain: plain, login: login, closed: make(chan struct{}),
+		plain: plain, login: login, life: life, end: end,
 		shortSpare: make(chan struct{}, 1), longSpare: make(chan struct{}, 1),
 		spares: make(chan dialed), overtaken: make(chan struct{}),
 	}
@@ -52,7 +54,7 @@ func (c connector) Driver() driver.Driver { return c.plain.Driver() }
 
 // Close is called once, by [sql.DB.Close].
 func (c connector) Close() error {
-	close(c.closed)
+	c.end()
 	return storekit.Call(panicked, c.plain.Close)
 }
 
@@ -96,7 +98,7 @@ func (c connector) Connect(ctx context.Context) (driver.Conn, error) {
 		case <-overtaken:
 			cancel()
 			return nil, giveWay(ended)
-		case <-c.closed:
+		case <-c.life.Done():
 			return nil, errClosed
 		case <-ctx.Done():
 		}

@@ -125,8 +125,12 @@ func (p *Primary) Send(ctx context.Context, c *sql.Conn, s Statement) error {
 	writesBlindly := s.Writes && s.IsAnonymous && !own.isIdentified // The next read could go to a server without that write.
 	if isDoubtful || writesBlindly {
 		question := Statement{Run: func() (Answer, error) { return p.identify(ctx, c) }, GiveUp: s.GiveUp}
-		if err := p.send(ctx, own, question); err != nil {
+		err := p.send(ctx, own, question)
+		if errors.Is(err, ErrFormerPrimary) { // The statement has not been sent, so it may take another connection.
 			return fmt.Errorf("%w (%w)", err, driver.ErrBadConn)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return p.send(ctx, own, s)

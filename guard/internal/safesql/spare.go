@@ -46,25 +46,29 @@ func giveWay(ended <-chan struct{}) error {
 // Its caller has taken the turn. Only a spare that succeeds ends its turn early, so a server that is slow gets one
 // more login in 3 s.
 func (c connector) dialShortSpare(ctx context.Context) {
-	defer func() { <-c.shortSpare }()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), overdueAfter)
-	defer cancel()
-	go func() {
-		spare := c.dial(ctx)
-		if spare.err != nil {
-			return
-		}
-		defer cancel()
-		wasQuick := ctx.Err() == nil // A driver may ignore its context.
-		offer(ctx, c.spares, spare)
-		if wasQuick {
-			c.endOverdueDials()
-		}
-	}()
-	select {
-	case <-ctx.Done():
-	case <-c.closed:
+	ctx, cancel := c.spareContext(ctx, c.shortSpare, overdueAfter)
+	spare := c.dial(ctx)
+	if spare.err != nil {
+		return
 	}
+	defer cancel()
+	wasQuick := ctx.Err() == nil // A driver may ignore its context.
+	offer(ctx, c.spares, spare)
+	if wasQuick {
+		c.endOverdueDials()
+	}
+}
+
+// spareContext returns the context of a spare dial, which also ends with the database. The dial's turn ends with that
+// context, even if the driver ignores it.
+func (c connector) spareContext(ctx context.Context, turn <-chan struct{}, limit time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	stop := context.AfterFunc(c.life, cancel)
+	context.AfterFunc(ctx, func() {
+		stop()
+		<-turn
+	})
+	return ctx, cancel
 }
 
 func (c connector) endOverdueDials() {
@@ -82,21 +86,13 @@ func (c connector) endOverdueDials() {
 func (c connector) dialLongSpare(ctx context.Context) {
 	select {
 	case c.longSpare <- struct{}{}:
-		defer func() { <-c.longSpare }()
 	default:
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), longLimit)
+	ctx, cancel := c.spareContext(ctx, c.longSpare, longLimit)
 	defer cancel()
-	go func() {
-		defer cancel()
-		if spare := c.dial(ctx); spare.err == nil {
-			defer time.AfterFunc(ConnectLimit, cancel).Stop() // A connection that nobody takes is closed.
-			offer(ctx, c.spares, spare)
-		}
-	}()
-	select {
-	case <-ctx.Done():
-	case <-c.closed:
+	if spare := c.dial(ctx); spare.err == nil {
+		defer time.AfterFunc(ConnectLimit, cancel).Stop() // A connection that nobody takes is closed.
+		offer(ctx, c.spares, spare)
 	}
 }
