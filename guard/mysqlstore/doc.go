@@ -45,11 +45,13 @@
 //
 // # Failover
 //
-// The store tells servers apart by their server_id, which each read includes. A connection that gets a write before any read asks
-// for it once. When another writable server answers on a new connection, the store closes its older connections and refuses their
-// answers, and the Guard renews its leases. A statement that hangs on the former primary then fails with guard.ErrUnavailable.
+// The store tells servers apart by their server_id, which each read includes. If the first statement on a connection is a
+// write, the store queries that ID beforehand. When another writable server answers on a new connection, the store closes its
+// older connections and refuses their answers, and the Guard renews its leases. A statement that hangs on the former primary
+// then fails with guard.ErrUnavailable.
+//
 // After a write has taken more than a second, the store opens a connection to see where it leads, closes it, and repeats that
-// every 3 s for a minute. It does so on a link that is that slow, too.
+// every 3 s for a minute. A slow link can cause such checks too.
 //
 // New connections may lead back to a server that the store has left, which may have caught up. Its answers are refused only for
 // a second after the move and after each of the store's commits, and not once the present primary has become read-only.

@@ -66,7 +66,7 @@
 // The store tells servers apart by their start time, which each answer includes. When another writable server answers on a new
 // connection, the store closes its older connections and refuses their answers, and the Guard renews its leases. A statement that
 // hangs on the former primary then fails with guard.ErrUnavailable. While a write has taken more than a second, the store opens a
-// connection to see where it leads, closes it, and repeats that after 3 s. It does so on a link that is that slow, too.
+// connection to see where it leads, closes it, and repeats that after 3 s. A slow link can cause such checks too.
 //
 // New connections may lead back to a server that the store has left. Its answers are then refused for a second after the move, and
 // for a minute after each of the store's commits on the new primary. That ends early if the former primary commits a grant, a

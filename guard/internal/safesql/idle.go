@@ -8,11 +8,11 @@ import (
 // Idle closes the idle connections of a store. The zero value is ready.
 type Idle struct{ dropping sync.Mutex }
 
-// Drop closes those of db, and then lets it keep up to limit again. While one call is at work no connection becomes idle,
-// so another does nothing.
+// Drop closes the idle connections of db, and then lets db keep up to limit again. A call that overlaps another does
+// nothing, since no connection becomes idle during the first.
 //
-// The other call must not raise the limit early. [sql.DB.SetMaxIdleConns] closes a slice that shares its array with the list of
-// idle connections, so it would close one that has come back meanwhile, and leak the one that it has replaced.
+// [sql.DB.SetMaxIdleConns] closes the connections of a slice that shares its array with the idle list. If a second call raised
+// the limit meanwhile, a returned connection would overwrite an old one there. It would be closed, and the old one would leak.
 func (i *Idle) Drop(db *sql.DB, limit int) {
 	if !i.dropping.TryLock() {
 		return

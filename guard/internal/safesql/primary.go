@@ -52,7 +52,7 @@ type Statement struct {
 	Run    func() (Answer, error)
 	Writes bool
 
-	// IsAnonymous is set if Run cannot tell its server. A write then needs a connection that has identified it before.
+	// IsAnonymous is set if Run cannot identify its server. Before such a write, a new connection is asked where it leads.
 	IsAnonymous bool
 
 	// GiveUp cancels Run, which is waiting for a former primary.
