@@ -1,7 +1,7 @@
 // Package zkstore keeps locks in ZooKeeper. It offers what package casstore does: there are no shared locks,
 // and waiters are not served in order.
 //
-//	store, err := zkstore.New(conn, "/holdfast", zk.AuthACL(zk.PermAll))
+//	store, err := zkstore.Open(servers, "/holdfast", zkstore.Digest("shop", password))
 //
 // A lock is a lease with a TTL in a persistent node. It outlasts the loss of a session, and it does not
 // exclude Curator's locks or those of zk.NewLock. Leases end by the clock of the ensemble's leader, so the
@@ -32,9 +32,9 @@
 // # Changing the password
 //
 // An ACL contains a hash of the password, so a new password is a new identity. Changing it needs the admin right on
-// every node, which zk.PermAll includes. With one user and zk.AuthACL(zk.PermAll):
+// every node, which zk.PermAll includes. With [Digest], or with one user and zk.AuthACL(zk.PermAll):
 //
-//  1. Have every process call AddAuth with both passwords, so that new nodes are given to both.
+//  1. Give every process a Digest, or a call of AddAuth, for each of the two passwords, so that new nodes are given to both.
 //  2. In zkCli.sh, log in with both and run "setAcl -R /holdfast auth::cdrwa". Repeat it if a node changes under it.
 //  3. Restart the processes with only the new password, since a connection cannot drop one. Then repeat step 2 with
 //     only the new one.
@@ -44,7 +44,7 @@
 //
 // # Errors
 //
-// AddAuth accepts any password, so a wrong one shows as a missing right. That, a missing root and a closed
+// ZooKeeper accepts any password, so a wrong one shows as a missing right. That, a missing root and a closed
 // connection fail at once if the request has never worked, and are otherwise an outage for two minutes.
 //
 // A read-only server drops this client without a reason. So after 300 ms without a session the store sends

@@ -27,7 +27,7 @@ func (b *backend) explain(err error, child string) error {
 	case errors.Is(err, zk.ErrNoNode):
 		return fmt.Errorf("%w: zkstore: the root %s does not exist; create it: %w", casstore.ErrSetup, b.root, err)
 	case errors.Is(err, zk.ErrNoAuth):
-		return fmt.Errorf("%w: zkstore: a request for %s is denied; check the user and password of AddAuth, and the ACLs of the root and of all nodes below it: %w",
+		return fmt.Errorf("%w: zkstore: a request for %s is denied; check the user and password of AddAuth or Digest, and the ACLs of the root and of all nodes below it: %w",
 			casstore.ErrSetup, path.Join(b.root, child), err)
 	case errors.Is(err, zk.ErrInvalidACL):
 		return fmt.Errorf("%w: zkstore: the server refuses the ACL; zk.AuthACL needs AddAuth first: %w", casstore.ErrSetup, err)

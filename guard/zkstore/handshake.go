@@ -13,7 +13,7 @@ const slowDialLimit = 3500 * time.Millisecond
 
 // LimitHandshake returns a dialer for zk.WithDialer that leaves a server which accepts a connection and then
 // says nothing, such as a frozen leader. It waits a third of the session timeout, and at least a second. By
-// itself the client waits almost seven session timeouts, which costs most holders their locks.
+// itself the client waits almost seven session timeouts, which costs most holders their locks. [Open] uses this dialer.
 //
 //	zk.Connect(servers, 10*time.Second, zk.WithDialer(zkstore.LimitHandshake(net.DialTimeout)))
 //

@@ -21,7 +21,7 @@ const lookupLimit = 7 * time.Second
 
 // FollowDNS returns a provider for zk.WithHostProvider that finds servers again after their addresses have
 // changed, as those of pods do. By itself the client looks the names up only once. Each connection needs a
-// provider of its own.
+// provider of its own, and [Open] adds one.
 //
 //	zk.Connect(servers, 10*time.Second, zk.WithHostProvider(zkstore.FollowDNS()))
 //
@@ -81,7 +81,7 @@ func parseMember(server string) (*member, error) {
 		_, err = strconv.ParseUint(port, 10, 16)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("zkstore: the server %q is not one host:port; the client has no chroot, so a path belongs in the root of New", server)
+		return nil, fmt.Errorf("zkstore: the server %q is not one host:port; the client has no chroot, so a path belongs in the root", server)
 	}
 	return &member{host: host, port: port}, nil
 }

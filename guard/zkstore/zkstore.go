@@ -20,49 +20,70 @@ type locks = casstore.Store
 
 // Store keeps locks below one node. It is a [guard.Store], [guard.Inspector], [guard.Saver],
 // [guard.JobLister] and [guard.Checker]. All methods may be called concurrently.
-type Store struct{ *locks }
+type Store struct {
+	*locks
+	ownConn *zk.Conn // It is nil unless [Open] has made the connection.
+}
 
-// Option changes a setting of [New].
+// Option changes a setting of [Open] or [New].
 type Option func(*settings)
 
-type settings struct{ skew time.Duration }
+type settings struct {
+	skew   time.Duration
+	logins []login
+}
 
-// Skew states how far the clocks of the ensemble's members can differ. A dead holder's name stays taken for
-// that much longer than its lease. The default is 1 s, and 0 suits a single server. [New] refuses more than 10 s.
-func Skew(d time.Duration) Option { return func(s *settings) { s.skew = d } }
-
-// New returns a Store below root, a node that must exist and should serve nothing else. It sends nothing
-// yet. Its error matches [guard.ErrInvalid].
-//
-// ZooKeeper does not pass a node's ACL on to its children, so the Store gives acl to each node that it creates.
-// That must let every process that shares the locks read, write, create and delete.
-//
-// The connection may be shared, and stays yours to close. Open it with [FollowDNS] and [LimitHandshake].
-func New(conn *zk.Conn, root string, acl []zk.ACL, opts ...Option) (*Store, error) {
+func newSettings(opts []Option) settings {
 	s := settings{skew: defaultSkew}
 	for _, opt := range opts {
 		if opt != nil {
 			opt(&s)
 		}
 	}
-	const needed = zk.PermRead | zk.PermWrite | zk.PermCreate | zk.PermDelete
-	var granted int32
-	for _, entry := range acl {
-		granted |= entry.Perms
-	}
+	return s
+}
+
+// Skew states how far the clocks of the ensemble's members can differ. A dead holder's name stays taken for
+// that much longer than its lease. The default is 1 s, and 0 suits a single server. More than 10 s is refused.
+func Skew(d time.Duration) Option { return func(s *settings) { s.skew = d } }
+
+// New is [Open] for a connection of your own, such as one with TLS, or for an ACL with several users. It sends nothing
+// yet. Its error matches [guard.ErrInvalid].
+//
+// ZooKeeper does not pass a node's ACL on to its children, so the Store gives acl to each node that it creates.
+// That must let every process that shares the locks read, write, create and delete.
+//
+// The connection may be shared, and stays yours to close. It needs [FollowDNS] and [LimitHandshake], or a failover can cost
+// holders their locks.
+func New(conn *zk.Conn, root string, acl []zk.ACL, opts ...Option) (*Store, error) {
+	s := newSettings(opts)
 	switch {
 	case conn == nil:
 		return nil, fmt.Errorf("%w: zkstore: the connection is nil", guard.ErrInvalid)
+	case len(s.logins) > 0:
+		return nil, fmt.Errorf("%w: zkstore: Digest is an option of Open; with New, call AddAuth on the connection", guard.ErrInvalid)
+	}
+	return newStore(&backend{conn: conn, root: root, acl: slices.Clone(acl)}, s)
+}
+
+// newStore checks the settings. It does not use the backend's connection yet.
+func newStore(b *backend, s settings) (*Store, error) {
+	const needed = zk.PermRead | zk.PermWrite | zk.PermCreate | zk.PermDelete
+	var granted int32
+	for _, entry := range b.acl {
+		granted |= entry.Perms
+	}
+	switch root := b.root; {
 	case root == "/", !path.IsAbs(root), path.Clean(root) != root, strings.ContainsFunc(root, forbidden):
 		return nil, fmt.Errorf("%w: zkstore: the root %q is no path such as /holdfast", guard.ErrInvalid, root)
 	case granted&needed != needed:
 		return nil, fmt.Errorf("%w: zkstore: the ACL must allow reading, writing, creating and deleting, as zk.AuthACL(zk.PermAll) does", guard.ErrInvalid)
 	}
-	store, err := casstore.New(&backend{conn: conn, root: root, acl: slices.Clone(acl)}, casstore.Skew(s.skew))
+	store, err := casstore.New(b, casstore.Skew(s.skew))
 	if err != nil {
 		return nil, err
 	}
-	return &Store{store}, nil
+	return &Store{locks: store}, nil
 }
 
 // forbidden reports the characters that ZooKeeper refuses in a path.
@@ -70,6 +91,11 @@ func New(conn *zk.Conn, root string, acl []zk.ACL, opts ...Option) (*Store, erro
 // Source: https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#ch_zkDataModel
 func forbidden(r rune) bool { return unicode.IsControl(r) || r >= 0xd800 && r <= 0xf8ff || r >= 0xfff0 }
 
-// Close gives a running clean-up of idle nodes a second to finish, and ends all requests. Close the Guard
-// first, since it releases its locks, and the connection afterwards.
-func (s *Store) Close() error { return s.locks.Close() }
+// Close gives a running clean-up of idle nodes a second to finish, ends all requests, and closes the connection that
+// [Open] has made. Close the Guard first, since it releases its locks, and a connection of your own afterwards.
+func (s *Store) Close() error {
+	if s.ownConn != nil {
+		defer s.ownConn.Close()
+	}
+	return s.locks.Close()
+}
