@@ -41,16 +41,15 @@ func (s *Store) ask(ctx context.Context, when []clientv3.Cmp, look clientv3.Op, 
 	}
 	always := []clientv3.Op{look, clientv3.OpGet(epochKey)}
 	txn := clientv3.OpTxn(when, append(changes, always...), always)
-	send := func(ctx context.Context) (*clientv3.TxnResponse, error) { return transact(ctx, s.client, txn) }
 	var res *clientv3.TxnResponse
 	var err error
 	switch {
 	case len(changes) == 0:
-		res, err = repeat(ctx, s, send)
+		res, err = repeat(ctx, s, func(ctx context.Context) (*clientv3.TxnResponse, error) { return s.readFresh(ctx, txn) })
 	case batchable(look, changes):
-		res, err = s.puts.commit(ctx, s.client, string(look.KeyBytes()), txn)
+		res, err = s.commitIn(ctx, &s.puts, string(look.KeyBytes()), txn)
 	default:
-		res, err = send(ctx)
+		res, err = s.commit(ctx, txn)
 	}
 	if err != nil {
 		return answer{}, s.explain(ctx, right, err)
@@ -76,7 +75,7 @@ func (s *Store) begin(ctx context.Context, revision int64) ([]*mvccpb.KeyValue, 
 	epoch := strconv.FormatInt(time.Now().UnixMicro()-revision*guard.TokensPerGrant, 10)
 	get := clientv3.OpGet(epochKey)
 	missing := []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(epochKey), "=", 0)}
-	res, err := transact(ctx, s.client, clientv3.OpTxn(missing, []clientv3.Op{clientv3.OpPut(epochKey, epoch), get}, []clientv3.Op{get}))
+	res, err := s.commit(ctx, clientv3.OpTxn(missing, []clientv3.Op{clientv3.OpPut(epochKey, epoch), get}, []clientv3.Op{get}))
 	if err != nil {
 		return nil, err
 	}

@@ -103,26 +103,15 @@ func (s *Store) unreachable(ctx context.Context) guard.Findings {
 	return slices.DeleteFunc(found, func(f guard.Finding) bool { return f.Advice == "" })
 }
 
-// statuses asks once for each endpoint. It relies on the client taking turns among them, because
-// the client's Status method opens a connection and logs in each time.
-func (s *Store) statuses(ctx context.Context) ([]*clientv3.StatusResponse, error) {
-	conn := s.client.ActiveConnection()
-	if conn == nil {
-		if s.client.Maintenance == nil {
-			return nil, errors.ErrUnsupported
-		}
-		res, err := s.client.Status(ctx, "")
-		return []*clientv3.StatusResponse{res}, err
-	}
-	var all []*clientv3.StatusResponse
-	for range s.client.Endpoints() {
-		res, err := repeat(ctx, s, func(ctx context.Context) (*etcdserverpb.StatusResponse, error) {
-			return etcdserverpb.NewMaintenanceClient(conn).Status(ctx, &etcdserverpb.StatusRequest{})
-		})
+// statuses asks once for each endpoint. It relies on the client taking turns among them.
+func (s *Store) statuses(ctx context.Context) ([]*etcdserverpb.StatusResponse, error) {
+	all := make([]*etcdserverpb.StatusResponse, max(1, len(s.client.Endpoints())))
+	for i := range all {
+		var err error
+		all[i], err = repeat(ctx, s, func(ctx context.Context) (*etcdserverpb.StatusResponse, error) { return askStatus(ctx, s.client) })
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, (*clientv3.StatusResponse)(res))
 	}
 	return all, nil
 }
@@ -135,8 +124,11 @@ func (s *Store) checkVersions(ctx context.Context) (guard.Finding, error) {
 	var versions, advice []string
 	for _, node := range nodes {
 		versions = append(versions, node.Version)
-		if !supported(node.Version) {
-			advice = append(advice, "upgrade to 3.5.13 or newer, since a stalled leader can end leases early")
+		for _, fault := range []serverFault{earlyExpiry, staleReads} {
+			if fault.affects(node.Version) {
+				advice = append(advice, fault.advice(node.Version))
+				break
+			}
 		}
 		for _, alarm := range node.Errors {
 			advice = append(advice, "resolve "+alarm)
@@ -148,13 +140,6 @@ func (s *Store) checkVersions(ctx context.Context) (guard.Finding, error) {
 func distinct(texts []string) string {
 	slices.Sort(texts)
 	return strings.Join(slices.Compact(texts), "; ")
-}
-
-// supported reports whether a version has the fix for https://github.com/etcd-io/etcd/issues/15247.
-func supported(version string) bool {
-	var major, minor, patch int
-	_, err := fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch)
-	return err == nil && (slices.Compare([]int{major, minor, patch}, []int{3, 5, 13}) >= 0 || major == 3 && minor == 4 && patch >= 31)
 }
 
 func (s *Store) checkMembers(ctx context.Context) (f guard.Finding, err error) {

@@ -69,8 +69,11 @@ func TestDiagnoseWarnsOfWeakSettings(t *testing.T) {
 				return err
 			}))
 	}
-	for version, old := range map[string]bool{"3.4.30": true, "3.4.31": false, "3.5.12": true, "3.5.13": false, "3.6.0-rc.1": false} {
-		assert.Equal(t, old, strings.Contains(warnings(t, aged(version))["version"], "upgrade"), version)
+	for version, fix := range map[string]string{"3.4.31": "3.4.42", "3.4.41": "3.4.42", "3.5.27": "3.5.28", "3.6.0-rc.1": "3.6.9", "3.6.8": "3.6.9"} {
+		assert.Contains(t, warnings(t, aged(version))["version"], "upgrade to "+fix, version)
+	}
+	for _, version := range []string{"3.4.42", "3.5.28", "3.6.9", "3.7.0", "4.0.0"} {
+		assert.Empty(t, warnings(t, aged(version))["version"], version)
 	}
 	c := aged("3.6.0")
 	found := warnings(t, c)

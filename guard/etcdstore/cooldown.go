@@ -4,28 +4,21 @@ import (
 	"context"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/guard/etcdstore/internal/leader"
-	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
 // completeAge gives an age to a cool-down of release a32893e, which lacks the time of the grant and can last for
 // 329 days. It sends nothing for those of later releases.
-func (s *Store) completeAge(ctx context.Context, now view, held *guard.State) (err error) {
+func (s *Store) completeAge(ctx context.Context, now view, held *guard.State) error {
 	if !held.Rests || held.Age > 0 || held.Value != "" {
 		return nil
 	}
-	defer storekit.Recover(panicked, &err)
-	l, err := leader.Prefer(ctx, func(ctx context.Context) (*clientv3.LeaseTimeToLiveResponse, error) {
-		return s.client.TimeToLive(ctx, now.rest.leaseID)
-	})
+	length, err := s.leaseLength(ctx, now.rest.leaseID)
 	if err != nil {
 		return s.explain(ctx, &s.locks.read, err)
 	}
 	// The etcd lease was granted for the length of the cool-down, rounded up. That gives a lower
 	// bound of the age, by which a job with a shorter period can end the cool-down.
-	held.Age = max(1, time.Duration(l.GrantedTTL-1)*time.Second-held.RetryIn)
+	held.Age = max(1, length-time.Second-held.RetryIn)
 	return nil
 }

@@ -1,5 +1,5 @@
-// Package etcdstore keeps locks in etcd: 3.5.13 or newer, or 3.4.31 or newer of 3.4. It is a module of its
-// own, so that only those who use it build etcd's client.
+// Package etcdstore keeps locks in etcd. It is a module of its own, so that only those who use it build etcd's client.
+// [Open] returns a Store. That refuses servers before 3.5.13, except 3.4.31 or newer of 3.4.
 //
 // etcd's shortest lease lasts 1.5 election timeouts, rounded up to seconds: two seconds by default.
 // A holder that dies blocks its name for that long even if its TTL is shorter.
@@ -14,20 +14,39 @@
 // Successive writes share one etcd lease, which removes the key some time after the value has expired.
 // A crash or a lost answer during a write can leave an empty etcd lease, which runs out by itself.
 //
+// # Sweeps
+//
+// Each election restarts all of etcd's leases, so a value that is kept for a week would never be deleted from a cluster
+// that is patched weekly. A Store therefore sweeps in the background after 32 new leases for values or cool-downs, at most once a
+// second, or after a single such lease and a minute. A sweep lists four keys for each new lease, and at most 256. It reads
+// those that were written before the last election, and revokes their leases if they are overdue.
+//
+// A wrong clock deletes nothing early. Besides the wall clock, the monotonic clocks of the processes must prove that the
+// whole lease has passed since the key was written. They count only the time between two sweeps of one process, and prove at
+// least two thirds of it. A sweep needs the right to read and write the whole prefix holdfast/, and reports no failure.
+//
+// The key holdfast/sweep holds JSON with the key at which the next sweep begins, the ages of some revisions, and the
+// revision at which the present leader was first seen. Deleting that key only delays the sweeps.
+//
 // # Requests
 //
 // A lock takes a read and two writes. The read is left out once eight names in a row were free, until one is
 // taken or 5 s pass without an acquisition. If an election or a silent member loses a write that had no read, the
-// store cancels it by revoking its lease, which costs that lock a few more round trips.
+// store cancels it by revoking its lease, which costs that lock a few more round trips. The first lock of a Store also
+// asks for the server's version.
+//
+// If the answer to a read has a lower revision than an earlier answer, the store sends the read through etcd's log.
 //
 // Concurrent writes for different names go as nested transactions of one request, up to 32 at a time, which carries
 // the context values of its first caller. Each shared holder has a key and an etcd lease of its own.
 //
-// A member without a leader refuses the store's requests, which then go to the next member. etcd's client logs a
-// warning for each refusal. After 12 refusals, or the client's own 100 for a request about a lease, the request
+// A learner and a member without a leader refuse the store's requests, which then go to the next endpoint. etcd's client logs a
+// warning for each refusal. After 12 refusals for lack of a leader, or the client's own 100 for a request about a lease, the request
 // waits at a member for the end of the election. A write that may still arrive is never repeated. So writes can fail for the
-// second or two in which a member has not noticed that it is cut off. With a password, clientv3.New logs in at any
-// member, and can fail at one that is cut off. Call it again then.
+// second or two in which a member has not noticed that it is cut off. With a password, clientv3.New can fail at a member
+// that is cut off, whereas Open passes over it.
+//
+// The client has one connection to each endpoint. So if an endpoint is a load balancer, keep learners out of it.
 //
 // etcd cannot filter a range by content, so job.List transfers the names of all saved values, and then
 // fetches those without the field NoJob.

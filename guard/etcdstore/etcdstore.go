@@ -17,7 +17,9 @@ import (
 
 // Store keeps locks in one etcd cluster. All methods may be called concurrently.
 type Store struct {
-	client   *clientv3.Client
+	client      *clientv3.Client
+	closeClient func() error // It is nil unless [Open] has made the client.
+
 	streams  streams
 	watches  watches
 	mismatch mismatch
@@ -27,6 +29,9 @@ type Store struct {
 
 	answerTime atomic.Int64 // see repeat
 	streak     streak
+	sweeper    sweeper
+	revision   latestRevision
+	serverFits atomic.Bool // see refuseOldServer
 
 	puts, deletions batcher // They are apart because a full etcd still accepts deletions.
 
@@ -38,11 +43,14 @@ type Store struct {
 	gone storekit.Expiring[struct{}] // owners that were abandoned a moment ago; it changes only under mu
 }
 
-// New returns a Store on client. It sends nothing yet. Close the Guard before the client: it releases
-// its locks. Configure the client with a keep-alive and [LimitConnect].
+// New returns a Store on a client of your own, such as that of an embedded etcd or one with a namespace. Otherwise use [Open].
+// A client that connects over a network needs the keep-alive and the [LimitConnect] of Open, or a short outage can cost
+// holders their locks.
+//
+// New sends nothing. Close the Guard before the client, since it releases its locks.
 func New(client *clientv3.Client) *Store {
 	return &Store{
-		client: client, streams: newStreams(),
+		client: client, streams: newStreams(), sweeper: sweeper{began: time.Now()},
 		places: map[string]*place{}, idle: map[int64][]*lease{}, readers: map[string]*reader{},
 	}
 }
@@ -59,8 +67,8 @@ func validate(r guard.Request) error {
 	return nil
 }
 
-// Acquire implements [guard.Store]. It returns [guard.ErrUnsupported] if r.Grace is set, since the Store
-// is no node of a redlock. An r.Floor above the next token raises the later tokens of all names.
+// Acquire implements [guard.Store]. It returns [guard.ErrUnsupported] if the server can end leases early, and if r.Grace is
+// set, since the Store is no node of a redlock. An r.Floor above the next token raises the later tokens of all names.
 func (s *Store) Acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
 	if err := validate(r); err != nil {
 		return guard.Lease{}, err
@@ -161,6 +169,9 @@ func (s *Store) granted(ctx context.Context, r guard.Request, p *place, now view
 		return guard.Lease{}, lost(guard.Lease{Request: r}, guard.LostGone)
 	}
 	g := &grant{entry: now.line[now.index(p)], name: r.Name}
+	if !p.shared {
+		g.inherited = now.rest.leaseID
+	}
 	if g.Since < sent.UnixMicro() || g.Epoch == 0 { // The next renewal corrects the key, which saves a write here.
 		g.Since, g.Epoch = sent.UnixMicro(), cmp.Or(g.Epoch, now.epoch)
 		g.outdated.Store(true)

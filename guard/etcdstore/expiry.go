@@ -8,7 +8,7 @@ import (
 )
 
 // expiry is an etcd lease that is never renewed and removes one key. It only cleans up: a new leader
-// counts it from the start, so the key's value says when the key ceases to count.
+// counts it from the start, so the key's value says when the key ceases to count, and a [sweeper] revokes it if it is overdue.
 type expiry struct {
 	id   clientv3.LeaseID
 	ends time.Time // at the earliest, by the wall clock
@@ -28,6 +28,7 @@ func (s *Store) expiryFor(ctx context.Context, old expiry, d time.Duration) (exp
 	if err != nil {
 		return expiry{}, s.explain(ctx, &s.locks.write, err)
 	}
+	s.sweepIfDue()
 	return expiry{granted.ID, ends}, nil
 }
 
@@ -37,5 +38,13 @@ func (s *Store) revokeUnused(ctx context.Context, all []expiry, inUse clientv3.L
 		if e.id != inUse && time.Now().Before(e.ends) {
 			_ = s.revoke(ctx, &lease{id: e.id})
 		}
+	}
+}
+
+// revokeEmptied revokes the expiry of a rest key that this Store has deleted or replaced. No sweep would find it without its
+// key, and with frequent elections it would never run out. The id may be clientv3.NoLease.
+func (s *Store) revokeEmptied(ctx context.Context, id clientv3.LeaseID) {
+	if id != clientv3.NoLease {
+		_ = s.revoke(ctx, &lease{id: id}) // It holds no data, so a failure must not fail the call.
 	}
 }

@@ -21,8 +21,9 @@ import (
 // holder could block the name for ever.
 type grant struct {
 	entry
-	name     string
-	outdated atomic.Bool // The stored entry may differ from this one, so the next renewal writes it.
+	name      string
+	inherited clientv3.LeaseID // It is the lease of an earlier holder's rest key, which had ended but still existed at the grant.
+	outdated  atomic.Bool      // The stored entry may differ from this one, so the next renewal writes it.
 
 	mu          sync.Mutex
 	restLeases  []expiry // They were granted for the rest key, the newest last.
@@ -94,6 +95,9 @@ func (s *Store) cleanUp(ctx context.Context, g *grant, now view) {
 	g.restLeases, g.savedLeases = nil, nil
 	g.mu.Unlock()
 	s.revokeUnused(ctx, rests, now.rest.leaseID)
+	if g.inherited != now.rest.leaseID {
+		s.revokeEmptied(ctx, g.inherited)
+	}
 	if len(saves) == 0 {
 		return
 	}

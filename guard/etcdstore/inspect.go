@@ -103,5 +103,8 @@ func (s *Store) Break(ctx context.Context, name string, token fence.Token) error
 	if err == nil && !done { // The grant may live on in a reservation that has just changed.
 		return s.Break(ctx, name, token)
 	}
+	if done {
+		s.revokeEmptied(ctx, now.rest.leaseID)
+	}
 	return err
 }

@@ -63,6 +63,18 @@ func (s *Store) grantLease(ctx context.Context, seconds int64) (_ *clientv3.Leas
 	})
 }
 
+// leaseLength returns the time for which a lease was granted, or 0 if it is gone.
+func (s *Store) leaseLength(ctx context.Context, id clientv3.LeaseID) (_ time.Duration, err error) {
+	defer storekit.Recover(panicked, &err)
+	l, err := leader.Prefer(ctx, func(ctx context.Context) (*clientv3.LeaseTimeToLiveResponse, error) {
+		return s.client.TimeToLive(ctx, id)
+	})
+	if err != nil {
+		return 0, err
+	}
+	return time.Duration(l.GrantedTTL) * time.Second, nil
+}
+
 // inSeconds rounds up: etcd counts whole seconds.
 func inSeconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }
 
@@ -85,10 +97,10 @@ func (s *Store) confirms(now view, l *lease) bool {
 func (s *Store) renew(ctx context.Context, l *lease) error {
 	var sent time.Time
 	res, err := repeat(ctx, s, func(ctx context.Context) (*etcdserverpb.LeaseKeepAliveResponse, error) {
-		return leader.Seek(ctx, func(ctx context.Context) (*etcdserverpb.LeaseKeepAliveResponse, error) {
+		return leader.Seek(ctx, shiftingTurns(s.client, func(ctx context.Context) (*etcdserverpb.LeaseKeepAliveResponse, error) {
 			sent = time.Now()
 			return s.keepAlive(ctx, l.id)
-		})
+		}))
 	})
 	if err != nil {
 		return s.explain(ctx, &s.locks.write, err)
@@ -109,9 +121,12 @@ func (s *Store) spare(l *lease) {
 // revoke ends l and deletes its key.
 func (s *Store) revoke(ctx context.Context, l *lease) error {
 	err := storekit.Call(panicked, func() error {
-		_, err := leader.Prefer(ctx, func(ctx context.Context) (*clientv3.LeaseRevokeResponse, error) {
+		res, err := leader.Prefer(ctx, func(ctx context.Context) (*clientv3.LeaseRevokeResponse, error) {
 			return s.client.Revoke(ctx, l.id)
 		})
+		if err == nil {
+			s.revision.raise(res.Header.GetRevision())
+		}
 		return err
 	})
 	if errors.Is(err, rpctypes.ErrLeaseNotFound) {

@@ -87,7 +87,7 @@ func (s *Store) remove(ctx context.Context, p *place, changes []clientv3.Op) (vi
 	plain := len(changes) == 1 && changes[0].IsDelete()
 	changes = append(changes, clientv3.OpDelete(p.key))
 	if plain && ctx.Err() == nil { // It deletes the rest key, so after a success there is nothing to see.
-		res, err := s.deletions.commit(ctx, s.client, under(p.name), clientv3.OpTxn(p.exists(), changes, nil))
+		res, err := s.commitIn(ctx, &s.deletions, under(p.name), clientv3.OpTxn(p.exists(), changes, nil))
 		if err == nil {
 			s.accepted(&s.locks.write)
 		}

@@ -41,16 +41,25 @@ func (k *streak) note(free bool, epoch int64) {
 // lookOrTake returns the name's state and the owner's place, which is p unless it has taken a free name.
 func (s *Store) lookOrTake(ctx context.Context, r guard.Request, p *place) (_ *place, now view, err error) {
 	if p != nil || r.Places > 0 {
-		now, err = s.read(ctx, r.Name, r.Places > 0)
+		now, err = s.look(ctx, r)
 		return p, now, err
 	}
 	if epoch, ok := s.streak.lasts(); ok {
 		p, now, err = s.takeUnseen(ctx, r, epoch)
 	} else {
-		now, err = s.read(ctx, r.Name, false)
+		now, err = s.look(ctx, r)
 	}
 	s.streak.note(err == nil && (p != nil || len(now.line) == 0 && now.rest.revision == 0), now.epoch)
 	return p, now, err
+}
+
+// look is the read with which an acquisition begins. No streak can begin on a server that it refuses.
+func (s *Store) look(ctx context.Context, r guard.Request) (view, error) {
+	now, err := s.read(ctx, r.Name, r.Places > 0)
+	if err != nil {
+		return view{}, err
+	}
+	return now, s.refuseOldServer(ctx)
 }
 
 // takeUnseen asks for a name without a read. If the node is silent, the others can still refuse or grant it.

@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/holdfast-go/holdfast/guard/etcdstore/internal/leader"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
@@ -43,20 +44,28 @@ func (w *watches) await(ctx context.Context, c *clientv3.Client, key string, isC
 	var id string
 	for range 2 {
 		id = w.stream(c, id)
-		responses := c.Watch(onStream(ctx, id), key, opts...)
-		res, open := <-responses
-		for open && res.Err() == nil && !isChange(res.Events) {
-			res, open = <-responses
-		}
-		if open && (res.Err() == nil || res.CompactRevision != 0) {
+		_, err = leader.PassLearners(onStream(ctx, id), shiftingTurns(c, func(ctx context.Context) (struct{}, error) {
+			return struct{}{}, awaitChange(c.Watch(ctx, key, opts...), isChange)
+		}))
+		if err == nil {
 			return nil
 		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		err = cmp.Or(res.Err(), errWatchClosed)
 	}
 	return err
+}
+
+func awaitChange(responses clientv3.WatchChan, isChange func([]*clientv3.Event) bool) error {
+	res, open := <-responses
+	for open && res.Err() == nil && !isChange(res.Events) {
+		res, open = <-responses
+	}
+	if open && (res.Err() == nil || res.CompactRevision != 0) {
+		return nil
+	}
+	return cmp.Or(res.Err(), errWatchClosed)
 }
 
 func anyResponse([]*clientv3.Event) bool { return true }

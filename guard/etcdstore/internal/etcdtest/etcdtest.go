@@ -2,6 +2,7 @@
 package etcdtest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -40,30 +41,57 @@ func start(t testing.TB, n int, advertise func(index int, peer string) string, f
 	t.Helper()
 	peers, advertised, cluster := make([]string, n), make([]string, n), make([]string, n)
 	for i := range n {
-		port, err := proc.TakePort(false)
-		proc.Check(t, err)
-		t.Cleanup(func() { proc.GivePort(port) })
-		peers[i] = etcd.URL(port)
+		peers[i] = newPeerURL(t)
 		advertised[i] = advertise(i, peers[i])
 		cluster[i] = fmt.Sprintf("node%d=%s", i, advertised[i])
 	}
 	specs := make([]proc.Spec, n)
 	for i, peer := range peers {
-		specs[i] = etcd.Spec(append([]string{
-			"--name", fmt.Sprint("node", i), "--initial-cluster", strings.Join(cluster, ","),
-			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", advertised[i],
-			"--listen-client-urls", "unix://" + socket(i), "--advertise-client-urls", "unix://" + socket(i),
-		}, flags...)...)
-		specs[i].Stale = []string{socket(i)} // A node cannot listen on a socket that exists.
+		specs[i] = nodeSpec(i, cluster, peer, advertised[i], flags)
 	}
 	servers, err := proc.StartAll(specs...) // Each needs the others to become ready.
 	proc.Check(t, err)
 	nodes := make([]*Node, n)
 	for i, s := range servers {
 		t.Cleanup(s.Close)
-		nodes[i] = &Node{URL: "unix://" + filepath.Join(s.Dir, socket(i)), t: t, server: s}
+		nodes[i] = newNode(t, i, s)
 	}
 	return nodes
+}
+
+// AddLearner starts a further member of the cluster of voters, which stays a learner.
+func AddLearner(t testing.TB, voters []*Node, flags ...string) *Node {
+	t.Helper()
+	index, peer := len(voters), newPeerURL(t)
+	added, err := Client(t, voters...).MemberAddAsLearner(t.Context(), []string{peer})
+	proc.Check(t, err)
+	var cluster []string
+	for _, m := range added.Members {
+		cluster = append(cluster, cmp.Or(m.GetName(), fmt.Sprint("node", index))+"="+m.GetPeerURLs()[0])
+	}
+	flags = append([]string{"--initial-cluster-state", "existing"}, flags...)
+	return newNode(t, index, proc.Use(t, nodeSpec(index, cluster, peer, peer, flags)))
+}
+
+func newPeerURL(t testing.TB) string {
+	port, err := proc.TakePort(false)
+	proc.Check(t, err)
+	t.Cleanup(func() { proc.GivePort(port) })
+	return etcd.URL(port)
+}
+
+func nodeSpec(index int, cluster []string, peer, advertised string, flags []string) proc.Spec {
+	spec := etcd.Spec(append([]string{
+		"--name", fmt.Sprint("node", index), "--initial-cluster", strings.Join(cluster, ","),
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", advertised,
+		"--listen-client-urls", "unix://" + socket(index), "--advertise-client-urls", "unix://" + socket(index),
+	}, flags...)...)
+	spec.Stale = []string{socket(index)} // A node cannot listen on a socket that exists.
+	return spec
+}
+
+func newNode(t testing.TB, index int, s *proc.Server) *Node {
+	return &Node{URL: "unix://" + filepath.Join(s.Dir, socket(index)), t: t, server: s}
 }
 
 func socket(node int) string { return fmt.Sprint("client:", node) }

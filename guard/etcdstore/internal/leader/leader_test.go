@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/holdfast-go/holdfast/guard/etcdstore/internal/leader"
 )
@@ -33,6 +35,40 @@ func TestSeekStopsAtTheFirstMemberThatHasALeader(t *testing.T) {
 			})
 			require.NoError(t, err)
 			assert.Equal(t, 12, answer)
+		})
+	}
+}
+
+// The code of the refusal depends on the server's version, and the client converts some errors of gRPC.
+func TestARequestGetsPastALearnerAlsoDuringAnElection(t *testing.T) {
+	ofOldServer := status.Error(codes.Unavailable, "etcdserver: rpc not supported for learner")
+	for name, send := range ways {
+		for _, refusal := range []error{ofOldServer, rpctypes.Error(ofOldServer), rpctypes.ErrGRPCNotSupportedForLearner} {
+			synctest.Test(t, func(t *testing.T) {
+				sent := 0
+				_, err := send(t.Context(), func(ctx context.Context) (int, error) {
+					sent++
+					switch {
+					case sent%20 != 0:
+						return 0, refusal
+					case leader.Required(ctx):
+						return 0, rpctypes.ErrNoLeader
+					}
+					return 0, nil
+				})
+				assert.NoError(t, err, name)
+			})
+		}
+	}
+}
+
+func TestWithOnlyLearnersTheirRefusalIsReturnedWithinTheTimeOfATry(t *testing.T) {
+	for name, send := range ways {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			_, err := send(t.Context(), func(context.Context) (int, error) { return 0, rpctypes.ErrGRPCNotSupportedForLearner })
+			require.ErrorIs(t, err, rpctypes.ErrGRPCNotSupportedForLearner, name)
+			assert.Less(t, time.Since(began), time.Second, name)
 		})
 	}
 }

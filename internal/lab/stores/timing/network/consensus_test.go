@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
-	"google.golang.org/grpc"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/etcdstore"
@@ -34,17 +33,15 @@ func (setup etcdSetup) start(t *testing.T) server {
 		for _, address := range n.to(slices.Repeat([]string{s.Addr()}, setup.endpoints)...) {
 			endpoints = append(endpoints, "http://"+address)
 		}
-		client, err := clientv3.New(clientv3.Config{
-			Endpoints: endpoints, DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: 3 * time.Second,
-			DialOptions: []grpc.DialOption{etcdstore.LimitConnect(6 * time.Second)}, Logger: zap.NewNop(),
-		})
+		store, err := etcdstore.Open(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
 		require.NoError(t, err)
-		t.Cleanup(func() { _ = client.Close() })
-		return etcdstore.New(client)
+		t.Cleanup(func() { _ = store.Close() })
+		return store
 	}}
 }
 
-// startZooKeeper has three links to one server stand for three members.
+// startZooKeeper has three links to one server stand for three members. Its connection has the settings of
+// zkstore.Open, which takes no dialer that can hang.
 func startZooKeeper(t *testing.T) server {
 	s := proc.Use(t, zookeeper.Spec("forceSync=no"))
 	return server{process: s, failOver: (*network).loseHostInUse, open: func(t *testing.T, n *network) guard.Store {
