@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/etcdstore/internal/leader"
 	"github.com/holdfast-go/holdfast/guard/internal/probe"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
@@ -66,7 +67,7 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 		{"clock", "the shortest lease", s.checkShortestLease},
 		{"rights", "watches, without which waiters poll,", s.checkWatch},
 	} {
-		f, err := repeat(ctx, s, c.check)
+		f, err := repeat(ctx, s, func(ctx context.Context) (guard.Finding, error) { return leader.PassLearners(ctx, c.check) })
 		if err != nil {
 			f = guard.Finding{Text: c.subject + " could not be checked", Advice: "check with etcdctl: " + err.Error()}
 		}
@@ -123,14 +124,14 @@ func (s *Store) checkVersions(ctx context.Context) (guard.Finding, error) {
 	}
 	var versions, advice []string
 	for _, node := range nodes {
-		versions = append(versions, node.Version)
+		versions = append(versions, node.GetVersion())
 		for _, fault := range []serverFault{earlyExpiry, staleReads} {
-			if fault.affects(node.Version) {
-				advice = append(advice, fault.advice(node.Version))
+			if fault.affects(node.GetVersion()) {
+				advice = append(advice, fault.advice(node.GetVersion()))
 				break
 			}
 		}
-		for _, alarm := range node.Errors {
+		for _, alarm := range node.GetErrors() {
 			advice = append(advice, "resolve "+alarm)
 		}
 	}

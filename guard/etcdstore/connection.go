@@ -44,13 +44,20 @@ func (s *Store) disconnected(ctx context.Context) *connectionError {
 		return nil
 	}
 	cause := status.Convert(err).Message() // gRPC keeps only the text.
+	if s.answerTime.Load() > 0 {           // These settings have worked, so certificates may just be rotating.
+		return &connectionError{cause, false}
+	}
+	return neverConnected(ctx, cause, s.client.Endpoints(), &s.mismatch)
+}
+
+// neverConnected tells wrong settings from an outage, for a client that has not reached etcd yet.
+func neverConnected(ctx context.Context, cause string, endpoints []string, m *mismatch) *connectionError {
 	switch {
-	case s.answerTime.Load() > 0: // These settings have worked, so certificates may just be rotating.
 	case strings.Contains(cause, "Error while dialing"), strings.Contains(cause, "expired"): // A clock may not be set yet.
 	case strings.Contains(cause, "x509: "), strings.Contains(cause, "remote error: tls: ") && strings.Contains(cause, "certificate"):
 		return &connectionError{cause, true}
 	default:
-		hint, certain := s.mismatch.find(ctx, s.client.Endpoints(), strings.Contains(cause, "authentication handshake failed"))
+		hint, certain := m.find(ctx, endpoints, strings.Contains(cause, "authentication handshake failed"))
 		return &connectionError{hint + cause, certain}
 	}
 	return &connectionError{cause, false}

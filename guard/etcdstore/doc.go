@@ -1,5 +1,5 @@
 // Package etcdstore keeps locks in etcd. It is a module of its own, so that only those who use it build etcd's client.
-// [Open] returns a Store. That refuses servers before 3.5.13, except 3.4.31 or newer of 3.4.
+// [Open] returns a Store, which grants no lock on servers before 3.5.13, except 3.4.31 or newer of 3.4.
 //
 // etcd's shortest lease lasts 1.5 election timeouts, rounded up to seconds: two seconds by default.
 // A holder that dies blocks its name for that long even if its TTL is shorter.
@@ -46,7 +46,9 @@
 // second or two in which a member has not noticed that it is cut off. With a password, clientv3.New can fail at a member
 // that is cut off, whereas Open passes over it.
 //
-// The client has one connection to each endpoint. So if an endpoint is a load balancer, keep learners out of it.
+// The client has one connection to each endpoint. So if an endpoint is a load balancer, keep learners out of it. With a
+// password, each stream that a learner refuses costs another login. Beside a single voting member that happens so often that
+// holders with a TTL of a few seconds can lose their locks on a busy server.
 //
 // etcd cannot filter a range by content, so job.List transfers the names of all saved values, and then
 // fetches those without the field NoJob.

@@ -44,8 +44,11 @@ type Store struct {
 }
 
 // New returns a Store on a client of your own, such as that of an embedded etcd or one with a namespace. Otherwise use [Open].
-// A client that connects over a network needs the keep-alive and the [LimitConnect] of Open, or a short outage can cost
-// holders their locks.
+// A client that connects over a network needs these settings of Open, or a short outage can cost holders their locks:
+//
+//	DialKeepAliveTime:    10 * time.Second,
+//	DialKeepAliveTimeout: 3 * time.Second,
+//	DialOptions:          []grpc.DialOption{etcdstore.LimitConnect(6 * time.Second)},
 //
 // New sends nothing. Close the Guard before the client, since it releases its locks.
 func New(client *clientv3.Client) *Store {

@@ -39,15 +39,23 @@ func TestOpenRefusesABadConfig(t *testing.T) {
 	address, secure := clienttest.ClosedAddress(t), &tls.Config{MinVersion: tls.VersionTLS12}
 	one := []string{"http://" + address}
 	for name, config := range map[string]clientv3.Config{
-		"no endpoint":               {},
-		"an empty endpoint":         {Endpoints: []string{""}},
-		"a list in one endpoint":    {Endpoints: []string{one[0] + "," + one[0]}},
-		"TLS that would be ignored": {Endpoints: one, TLS: secure},
-		"only a user":               {Endpoints: one, Username: "app"},
-		"only a password":           {Endpoints: one, Password: "secret"},
-		"a password and a token":    {Endpoints: one, Username: "app", Password: "secret", Token: "secret"},
-		"a negative keep-alive":     {Endpoints: one, DialKeepAliveTime: -1},
-		"limits that conflict":      {Endpoints: one, MaxCallSendMsgSize: 2, MaxCallRecvMsgSize: 1},
+		"no endpoint":                           {},
+		"an empty endpoint":                     {Endpoints: []string{""}},
+		"a list in one endpoint":                {Endpoints: []string{one[0] + "," + one[0]}},
+		"TLS that would be ignored":             {Endpoints: one, TLS: secure},
+		"a space after a comma":                 {Endpoints: []string{one[0], " " + one[0]}},
+		"TLS that the first endpoint turns off": {Endpoints: []string{one[0], "https://" + address}},
+		"TLS that the first endpoint turns on":  {Endpoints: []string{"https://" + address, one[0]}},
+		"the command's scheme":                  {Endpoints: []string{"etcd://" + address}},
+		"no port":                               {Endpoints: []string{"http://127.0.0.1"}},
+		"too high a port":                       {Endpoints: []string{"127.0.0.1:99999"}},
+		"a path":                                {Endpoints: []string{one[0] + "/shop"}},
+		"a login in the endpoint":               {Endpoints: []string{"http://app:secret@" + address}},
+		"only a user":                           {Endpoints: one, Username: "app"},
+		"only a password":                       {Endpoints: one, Password: "secret"},
+		"a password and a token":                {Endpoints: one, Username: "app", Password: "secret", Token: "secret"},
+		"a negative keep-alive":                 {Endpoints: one, DialKeepAliveTime: -1},
+		"limits that conflict":                  {Endpoints: one, MaxCallSendMsgSize: 2, MaxCallRecvMsgSize: 1},
 	} {
 		_, err := etcdstore.Open(config)
 		require.ErrorIs(t, err, guard.ErrInvalid, name)
@@ -56,6 +64,8 @@ func TestOpenRefusesABadConfig(t *testing.T) {
 	openStore(t, clientv3.Config{Endpoints: one})
 	openStore(t, clientv3.Config{Endpoints: one, Token: "secret"})
 	openStore(t, clientv3.Config{Endpoints: []string{"https://" + address, address}, TLS: secure})
+	openStore(t, clientv3.Config{Endpoints: []string{"https://" + address, address}})
+	openStore(t, clientv3.Config{Endpoints: []string{one[0] + "/", address, "[::1]:2379", "etcd_1:2379", "unix:///run/my etcd.sock"}})
 }
 
 func TestOpenLimitsAnAttemptToConnectUnlessTheConfigDoes(t *testing.T) {
@@ -99,17 +109,29 @@ func TestOpenLogsIn(t *testing.T) {
 	config := clientv3.Config{Endpoints: []string{node.URL}, Username: "app", Password: "secret", Logger: zap.NewNop()}
 	require.NoError(t, openStore(t, config).Check(t.Context()))
 
-	t.Run("past a member without a leader", func(t *testing.T) {
-		config, refusals := config, 0
-		config.DialOptions = intercept(func(ctx context.Context, _ string) error {
-			if refusals > 0 {
-				return nil
-			}
-			refusals++
-			assert.True(t, leader.Required(ctx), "the member would hold up the login")
-			return rpctypes.ErrGRPCNoLeader
+	for name, refusal := range map[string]error{
+		"past a member without a leader": rpctypes.ErrGRPCNoLeader,
+		"during an election":             rpctypes.ErrGRPCLeaderChanged,
+	} {
+		t.Run(name, func(t *testing.T) {
+			config, refusals := config, 0
+			config.DialOptions = intercept(func(ctx context.Context, _ string) error {
+				if refusals > 0 {
+					return nil
+				}
+				refusals++
+				assert.True(t, leader.Required(ctx), "a member without a leader would hold up the login")
+				return refusal
+			})
+			openStore(t, config)
 		})
-		openStore(t, config)
+	}
+	t.Run("a wrong TLS setting is permanent", func(t *testing.T) {
+		config := config
+		config.TLS, config.DialTimeout = &tls.Config{MinVersion: tls.VersionTLS12}, patience
+		_, err := etcdstore.Open(config)
+		require.ErrorContains(t, err, "the client uses TLS and the server does not")
+		assert.True(t, retry.IsPermanent(err), err)
 	})
 	t.Run("a wrong password is permanent", func(t *testing.T) {
 		config := config

@@ -54,7 +54,7 @@ func TestALearnerAmongTheEndpointsFailsNoCall(t *testing.T) {
 				l.Rest = time.Minute
 				require.NoError(t, s.Release(t.Context(), l))
 				require.NoError(t, s.Break(t.Context(), l.Name, l.Token))
-				assert.Empty(t, warnings(t, c)["rights"], "waiters would have to poll")
+				assert.NotContains(t, fmt.Sprint(warnings(t, c)), "could not be checked") // That includes the watch of a waiter.
 			}
 		})
 	}

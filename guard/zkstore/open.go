@@ -30,8 +30,8 @@ func Digest(user, password string) Option {
 // Open returns a Store below root, a node that must exist and should serve nothing else. The Store has a connection of its own,
 // with [FollowDNS], [LimitHandshake] and a session timeout of 10 s. The connection logs only errors, to zk.DefaultLogger.
 //
-// With [Digest], Open waits for about 10 s for a server at which to log in. Without it, Open connects in the background, and
-// everybody has all rights to the nodes that the Store creates.
+// With [Digest], Open waits for 10 s for a server at which to log in, and then tries each at most once more. Without it, Open
+// connects in the background, and everybody has all rights to the nodes that the Store creates.
 //
 // The error matches [guard.ErrInvalid] for a bad argument. It matches [guard.ErrUnavailable] if no server has an address, or
 // if none has answered the login.
