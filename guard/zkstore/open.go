@@ -19,12 +19,16 @@ const (
 	loginWait = 10 * time.Second
 )
 
-type login struct{ user, password string }
+// login is an entry in a list of logins.
+type login struct {
+	user, password string
+	next           *login
+}
 
 // Digest makes [Open] log in, and gives that user alone all rights to the nodes that the Store creates. While a password is
 // being changed, pass one Digest for each password. [New] refuses the option.
 func Digest(user, password string) Option {
-	return func(s *settings) { s.logins = append(s.logins, login{user, password}) }
+	return func(s *settings) { s.logins = &login{user, password, s.logins} }
 }
 
 // Open returns a Store below root, a node that must exist and should serve nothing else. The Store has a connection of its own,
@@ -41,7 +45,7 @@ func Open(servers []string, root string, opts ...Option) (*Store, error) {
 		return nil, fmt.Errorf("%w: %w", guard.ErrInvalid, err)
 	}
 	b := &backend{root: root, acl: zk.WorldACL(zk.PermAll)}
-	if len(s.logins) > 0 {
+	if s.logins != nil {
 		b.acl = zk.AuthACL(zk.PermAll)
 	}
 	store, err := newStore(b, s)
@@ -73,8 +77,8 @@ func validateServers(servers []string) error {
 }
 
 // validateLogins refuses an empty password, which usually comes from a variable that is not set. ZooKeeper would accept it.
-func validateLogins(logins []login) error {
-	for _, l := range logins {
+func validateLogins(logins *login) error {
+	for l := logins; l != nil; l = l.next {
 		if l.user == "" || l.password == "" || strings.Contains(l.user, ":") {
 			return errors.New("zkstore: Digest needs a user without a colon, and a password")
 		}
@@ -82,14 +86,14 @@ func validateLogins(logins []login) error {
 	return nil
 }
 
-func connect(servers []string, logins []login) (*zk.Conn, error) {
+func connect(servers []string, logins *login) (*zk.Conn, error) {
 	conn, events, err := zk.Connect(servers, sessionTimeout,
 		zk.WithHostProvider(FollowDNS()), zk.WithDialer(LimitHandshake(net.DialTimeout)), zk.WithLogInfo(false))
-	if err != nil || len(logins) == 0 {
+	if err != nil || logins == nil {
 		return conn, err
 	}
 	awaitFirstSession(events)
-	for _, l := range logins {
+	for l := logins; l != nil; l = l.next {
 		if err := conn.AddAuth("digest", []byte(l.user+":"+l.password)); err != nil {
 			conn.Close()
 			return nil, fmt.Errorf("zkstore: no login at %s: %w", strings.Join(servers, ", "), err)

@@ -30,7 +30,7 @@ type Option func(*settings)
 
 type settings struct {
 	skew   time.Duration
-	logins []login
+	logins *login // It is nil without [Digest].
 }
 
 func newSettings(opts []Option) settings {
@@ -60,7 +60,7 @@ func New(conn *zk.Conn, root string, acl []zk.ACL, opts ...Option) (*Store, erro
 	switch {
 	case conn == nil:
 		return nil, fmt.Errorf("%w: zkstore: the connection is nil", guard.ErrInvalid)
-	case len(s.logins) > 0:
+	case s.logins != nil:
 		return nil, fmt.Errorf("%w: zkstore: Digest is an option of Open; with New, call AddAuth on the connection", guard.ErrInvalid)
 	}
 	return newStore(&backend{conn: conn, root: root, acl: slices.Clone(acl)}, s)
