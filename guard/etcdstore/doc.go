@@ -1,5 +1,5 @@
 // Package etcdstore keeps locks in etcd. It is a module of its own, so that only those who use it build etcd's client.
-// [Open] returns a Store, which grants no lock on servers before 3.5.13, except 3.4.31 or newer of 3.4.
+// [Open] returns a Store, which grants no lock on etcd before 3.4.31, or on 3.5.0 to 3.5.12.
 //
 // etcd's shortest lease lasts 1.5 election timeouts, rounded up to seconds: two seconds by default.
 // A holder that dies blocks its name for that long even if its TTL is shorter.
@@ -18,12 +18,12 @@
 //
 // Each election restarts all of etcd's leases, so a value that is kept for a week would never be deleted from a cluster
 // that is patched weekly. A Store therefore sweeps in the background after 32 new leases for values or cool-downs, at most once a
-// second, or after a single such lease and a minute. A sweep lists four keys for each new lease, and at most 256. It reads
-// those that were written before the last election, and revokes their leases if they are overdue.
+// second. If it has not swept for a minute, one new lease is enough. A sweep lists four keys for each new lease, from 16 to 256.
+// It reads those that were written before the last election, and revokes their leases if they are overdue.
 //
 // A wrong clock deletes nothing early. Besides the wall clock, the monotonic clocks of the processes must prove that the
-// whole lease has passed since the key was written. They count only the time between two sweeps of one process, and prove at
-// least two thirds of it. A sweep needs the right to read and write the whole prefix holdfast/, and reports no failure.
+// whole lease has passed since the key was written. Only the time between the sweeps of a running process counts, and up to
+// a third of that time is lost to rounding. A sweep needs the right to read and write the whole prefix holdfast/, and reports no failure.
 //
 // The key holdfast/sweep holds JSON with the key at which the next sweep begins, the ages of some revisions, and the
 // revision at which the present leader was first seen. Deleting that key only delays the sweeps.
@@ -47,8 +47,8 @@
 // that is cut off, whereas Open passes over it.
 //
 // The client has one connection to each endpoint. So if an endpoint is a load balancer, keep learners out of it. With a
-// password, each stream that a learner refuses costs another login. Beside a single voting member that happens so often that
-// holders with a TTL of a few seconds can lose their locks on a busy server.
+// password, each stream that a learner refuses costs another login. If the cluster has only one voting member, those logins
+// are so frequent that holders with a TTL of a few seconds can lose their locks on a busy server.
 //
 // etcd cannot filter a range by content, so job.List transfers the names of all saved values, and then
 // fetches those without the field NoJob.

@@ -8,7 +8,7 @@
 // carries it out as soon as the election is over. Polling would answer later, and load a cluster that is in trouble.
 //
 // A learner refuses requests at the same point. The client repeats a write after that only if it agrees with the server
-// on the error's code, which changed in 3.6. It never reopens a stream.
+// on the error's code, which changed in 3.6. The client never reopens a stream that a learner has refused.
 //
 // Source: newUnaryInterceptor, https://github.com/etcd-io/etcd/blob/main/server/etcdserver/api/v3rpc/interceptor.go
 package leader
