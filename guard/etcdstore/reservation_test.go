@@ -32,9 +32,7 @@ func prefix(t *testing.T) string { return "holdfast/{" + t.Name() + "}/" }
 // expireKey ends the etcd lease of the holder's key, as a long outage does.
 func expireKey(t *testing.T, c *clientv3.Client) {
 	t.Helper()
-	oldest, err := c.Get(t.Context(), prefix(t), clientv3.WithFirstCreate()...)
-	require.NoError(t, err)
-	_, err = c.Revoke(t.Context(), clientv3.LeaseID(oldest.Kvs[0].GetLease()))
+	_, err := c.Revoke(t.Context(), leaseOfHolder(t, c))
 	require.NoError(t, err)
 }
 
