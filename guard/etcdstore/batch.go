@@ -40,10 +40,10 @@ type batch struct {
 	err   error
 }
 
-// batchable reports whether the changes put something, are small, and are confined to the name whose keys look reads.
-func batchable(look clientv3.Op, changes []clientv3.Op) bool {
-	return len(look.RangeBytes()) > 0 && slices.ContainsFunc(changes, clientv3.Op.IsPut) && !slices.ContainsFunc(changes, func(op clientv3.Op) bool {
-		return !bytes.HasPrefix(op.KeyBytes(), look.KeyBytes()) || len(op.ValueBytes()) > maxBatchValue
+// batchable reports whether the changes put something, are small, and are confined to the name that read covers.
+func batchable(read clientv3.Op, changes []clientv3.Op) bool {
+	return len(read.RangeBytes()) > 0 && slices.ContainsFunc(changes, clientv3.Op.IsPut) && !slices.ContainsFunc(changes, func(op clientv3.Op) bool {
+		return !bytes.HasPrefix(op.KeyBytes(), read.KeyBytes()) || len(op.ValueBytes()) > maxBatchValue
 	})
 }
 

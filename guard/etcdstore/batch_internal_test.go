@@ -20,8 +20,8 @@ func TestBatches(t *testing.T) {
 	t.Parallel()
 	kv := namespace.NewKV(etcdtest.Client(t, etcdtest.Start(t, 1)...).KV, "tenant/")
 	take := func(name, owner string, opts ...clientv3.OpOption) clientv3.Op {
-		look := clientv3.OpGet(under(name), clientv3.WithPrefix())
-		return clientv3.OpTxn([]clientv3.Cmp{free(name)}, []clientv3.Op{clientv3.OpPut(under(name)+owner, "", opts...), look}, []clientv3.Op{look})
+		look := clientv3.OpGet(prefixOf(name), clientv3.WithPrefix())
+		return clientv3.OpTxn([]clientv3.Cmp{isFree(name)}, []clientv3.Op{clientv3.OpPut(prefixOf(name)+owner, "", opts...), look}, []clientv3.Op{look})
 	}
 	// together sends one batch once each call has joined it or has returned.
 	together := func(calls ...func(*batcher)) {
@@ -49,7 +49,7 @@ func TestBatches(t *testing.T) {
 				res, err := w.commit(t.Context(), kv, name, take(name, fmt.Sprint(i)))
 				if assert.NoError(t, err) && res.Succeeded {
 					granted <- res.Header.GetRevision()
-					assert.Equal(t, under(name)+fmt.Sprint(i), string(res.Responses[1].GetResponseRange().GetKvs()[0].GetKey()))
+					assert.Equal(t, prefixOf(name)+fmt.Sprint(i), string(res.Responses[1].GetResponseRange().GetKvs()[0].GetKey()))
 				}
 			})
 		}

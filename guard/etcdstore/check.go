@@ -180,12 +180,12 @@ func (s *Store) checkShortestLease(ctx context.Context) (f guard.Finding, err er
 		return f, err
 	}
 	f.Text = fmt.Sprintf("the shortest lease lasts %ds", granted.TTL)
-	if granted.TTL > waits {
+	if granted.TTL > waiterSeconds {
 		f.Advice = "a dead holder or waiter blocks its name for that long; lower --election-timeout if that is too slow"
 	}
 	return f, nil
 }
 
 func (s *Store) checkWatch(ctx context.Context) (guard.Finding, error) {
-	return guard.Finding{Text: "waiters can watch a lock"}, s.watches.await(ctx, s.client, names, anyResponse, clientv3.WithCreatedNotify())
+	return guard.Finding{Text: "waiters can watch a lock"}, s.watches.await(ctx, s.client, namesPrefix, anyResponse, clientv3.WithCreatedNotify())
 }

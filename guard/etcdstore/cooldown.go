@@ -9,11 +9,11 @@ import (
 
 // completeAge gives an age to a cool-down of release a32893e, which lacks the time of the grant and can last for
 // 329 days. It sends nothing for those of later releases.
-func (s *Store) completeAge(ctx context.Context, now view, held *guard.State) error {
+func (s *Store) completeAge(ctx context.Context, snap snapshot, held *guard.State) error {
 	if !held.Rests || held.Age > 0 || held.Value != "" {
 		return nil
 	}
-	length, err := s.leaseLength(ctx, now.rest.leaseID)
+	length, err := s.leaseLength(ctx, snap.hold.leaseID)
 	if err != nil {
 		return s.explain(ctx, &s.locks.read, err)
 	}

@@ -55,9 +55,9 @@ func repeat[T any](ctx context.Context, s *Store, ask func(context.Context) (T, 
 // one that is refused nor vouches for one that was never given.
 type rights struct{ read, write storekit.Access }
 
-func (s *Store) rightFor(look clientv3.Op, writes bool) *storekit.Access {
+func (s *Store) rightFor(read clientv3.Op, writes bool) *storekit.Access {
 	r := &s.locks
-	if bytes.HasPrefix(look.KeyBytes(), []byte(savedPrefix)) {
+	if bytes.HasPrefix(read.KeyBytes(), []byte(savedPrefix)) {
 		r = &s.values
 	}
 	if writes {

@@ -44,7 +44,7 @@ func newAsker(t *testing.T) func(key string, write bool, refusal error) (final b
 		if kv.err = refusal; write {
 			changes = append(changes, clientv3.OpPut(key, ""))
 		}
-		_, err := s.ask(t.Context(), nil, clientv3.OpGet(key), changes...)
+		_, err := s.runTxn(t.Context(), nil, clientv3.OpGet(key), changes...)
 		if refusal == nil {
 			require.NoError(t, err)
 		} else {
@@ -59,7 +59,7 @@ func TestARefusalIsFinalAtOnceOrAfterTwoMinutes(t *testing.T) {
 		rpctypes.ErrGRPCAuthFailed, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCPermissionDenied, errors.New("unknown service etcdserverpb.KV"),
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			ask, key := newAsker(t), under("x")
+			ask, key := newAsker(t), prefixOf("x")
 			assert.True(t, ask(key, false, refusal), "%v", refusal)
 			for range 2 {
 				ask(key, false, nil)
@@ -77,7 +77,7 @@ func TestARefusalIsFinalAtOnceOrAfterTwoMinutes(t *testing.T) {
 
 func TestEachRightIsJudgedAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ask, lock, value, denied := newAsker(t), under("x"), savedPrefix+"x", rpctypes.ErrGRPCPermissionDenied
+		ask, lock, value, denied := newAsker(t), prefixOf("x"), savedPrefix+"x", rpctypes.ErrGRPCPermissionDenied
 		ask(lock, false, nil)
 		assert.True(t, ask(lock, true, denied), "it has never written")
 		assert.False(t, ask(lock, true, rpctypes.ErrGRPCAuthFailed), "the login has worked")

@@ -35,12 +35,12 @@ type Store struct {
 
 	puts, deletions batcher // They are apart because a full etcd still accepts deletions.
 
-	mu      sync.Mutex
-	places  map[string]*place  // by owner
-	idle    map[int64][]*lease // leases without a key, by seconds; the last one was used last
-	readers map[string]*reader // by name, while shared requests read it
+	mu         sync.Mutex
+	ownerKeys  map[string]*ownerKey   // by owner
+	idleLeases map[int64][]*etcdLease // These have no key. They are grouped by their seconds, the most recently used last.
+	readers    map[string]*reader     // by name, while shared requests read it
 
-	gone storekit.Expiring[struct{}] // owners that were abandoned a moment ago; it changes only under mu
+	abandoned storekit.Expiring[struct{}] // owners that were abandoned a moment ago; it changes only under mu
 }
 
 // New returns a Store on a client of your own, such as that of an embedded etcd or one with a namespace. Otherwise use [Open].
@@ -54,7 +54,7 @@ type Store struct {
 func New(client *clientv3.Client) *Store {
 	return &Store{
 		client: client, streams: newStreams(), sweeper: sweeper{began: time.Now()},
-		places: map[string]*place{}, idle: map[int64][]*lease{}, readers: map[string]*reader{},
+		ownerKeys: map[string]*ownerKey{}, idleLeases: map[int64][]*etcdLease{}, readers: map[string]*reader{},
 	}
 }
 
@@ -79,109 +79,109 @@ func (s *Store) Acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	sent := time.Now()
-	p, now, err := s.lookOrTake(ctx, r, s.find(r.Owner))
-	if p == nil && errors.Is(err, guard.ErrUnavailable) { // An owner gets its place before its key is sent.
+	own, snap, err := s.readOrTake(ctx, r, s.findOwner(r.Owner))
+	if own == nil && errors.Is(err, guard.ErrUnavailable) { // An owner has an ownerKey before its first write is sent.
 		return guard.Lease{}, storekit.NeverSent(err)
 	}
 	if err != nil {
 		return guard.Lease{}, err
 	}
-	if p != nil && !now.has(p) { // its lease has ended, or somebody has broken it
-		if g := p.grant.Load(); now.reservedBy(g) {
+	if own != nil && !snap.has(own) { // The key has expired, was broken, or was never created.
+		if g := own.grant.Load(); snap.reservedBy(g) {
 			return s.Renew(ctx, guard.Lease{Request: r, Token: g.token})
 		}
-		if _, _, err = s.leave(ctx, r.Owner, p); err != nil {
+		if _, _, err = s.removeOwner(ctx, r.Owner, own); err != nil {
 			return guard.Lease{}, err
 		}
-		p = nil
+		own = nil
 	}
 	if r.Places > 0 {
-		p, now, err = s.takePermit(ctx, r, p, now)
-	} else if _, taken := now.holder(); p == nil && !taken {
-		p, now, err = s.join(ctx, r, inSeconds(r.TTL), now.epoch, free(r.Name))
+		own, snap, err = s.takePermit(ctx, r, own, snap)
+	} else if _, taken := snap.holder(); own == nil && !taken {
+		own, snap, err = s.createKey(ctx, r, inSeconds(r.TTL), snap.epoch, isFree(r.Name))
 	}
 	if err != nil {
 		return guard.Lease{}, err
 	}
-	holder, taken := now.holder()
-	if p == nil && (!taken || r.Queue && holder.Value == "") {
-		if p, now, err = s.join(ctx, r, min(inSeconds(r.TTL), waits), 0); err != nil {
+	holder, taken := snap.holder()
+	if own == nil && (!taken || r.Queue && holder.Value == "") {
+		if own, snap, err = s.createKey(ctx, r, min(inSeconds(r.TTL), waiterSeconds), 0); err != nil {
 			return guard.Lease{}, err
 		}
 	}
-	return s.decide(ctx, r, p, now, sent)
+	return s.decide(ctx, r, own, snap, sent)
 }
 
-// decide grants or refuses r. Its owner has the place p, or nil if it has not joined the queue.
-func (s *Store) decide(ctx context.Context, r guard.Request, p *place, now view, sent time.Time) (guard.Lease, error) {
-	holder, _ := now.holder()
+// decide grants or refuses r. If its owner has not joined the queue, own is nil.
+func (s *Store) decide(ctx context.Context, r guard.Request, own *ownerKey, snap snapshot, sent time.Time) (guard.Lease, error) {
+	holder, _ := snap.holder()
 	if holder.Places > 0 { // Shared holders have no fencing token.
 		holder.Token = 0
 	}
 	held := &guard.HeldError{State: holder}
 	switch {
-	case p == nil && s.gone.Has(r.Owner):
+	case own == nil && s.abandoned.Has(r.Owner):
 		return guard.Lease{}, lost(guard.Lease{Request: r}, guard.LostGone)
-	case now.holds(p):
-		if !now.rest.Reserved || !p.shared && now.rest.Token == now.line[0].token {
-			return s.granted(ctx, r, p, now, sent)
+	case snap.isHolder(own):
+		if !snap.hold.Reserved || !own.shared && snap.hold.Token == snap.queue[0].token {
+			return s.completeGrant(ctx, r, own, snap, sent)
 		}
 		// While an earlier holder's expired reservation exists, its delayed requests can still renew or save.
-		now, _, err := s.change(ctx, p, []clientv3.Cmp{now.sameRest()}, clientv3.OpDelete(restKey(r.Name)))
+		snap, _, err := s.changeAsOwner(ctx, own, []clientv3.Cmp{snap.sameHold()}, clientv3.OpDelete(holdKey(r.Name)))
 		if err != nil {
 			return guard.Lease{}, err
 		}
-		return s.decide(ctx, r, p, now, sent)
-	case p != nil && r.Queue && holder.Value == "":
-		held.Wake, held.Holders = s.wait(r.Owner, p, now)
+		return s.decide(ctx, r, own, snap, sent)
+	case own != nil && r.Queue && holder.Value == "":
+		held.Wake, held.Holders = s.wait(r.Owner, own, snap)
 		return guard.Lease{}, held
-	case p != nil:
-		if _, _, err := s.leave(ctx, r.Owner, p); err != nil {
+	case own != nil:
+		if _, _, err := s.removeOwner(ctx, r.Owner, own); err != nil {
 			return guard.Lease{}, err
 		}
 	}
-	if err := s.completeAge(ctx, now, &held.State); err != nil {
+	if err := s.completeAge(ctx, snap, &held.State); err != nil {
 		return guard.Lease{}, err
 	}
 	return guard.Lease{}, held
 }
 
-// granted returns the lease of p, which holds the name in now.
-func (s *Store) granted(ctx context.Context, r guard.Request, p *place, now view, sent time.Time) (guard.Lease, error) {
+// completeGrant returns the lease of an owner that snap shows as a holder.
+func (s *Store) completeGrant(ctx context.Context, r guard.Request, own *ownerKey, snap snapshot, sent time.Time) (guard.Lease, error) {
 	var err error
-	if p.seconds < inSeconds(r.TTL) {
-		epoch := now.epoch
-		if g := p.grant.Load(); g != nil {
+	if own.seconds < inSeconds(r.TTL) {
+		epoch := snap.epoch
+		if g := own.grant.Load(); g != nil {
 			epoch = g.Epoch
 		}
-		if p, now, err = s.move(ctx, r, p, epoch); err != nil {
+		if own, snap, err = s.moveToLongerLease(ctx, r, own, epoch); err != nil {
 			return guard.Lease{}, err
 		}
 	}
-	if now, err = s.settleToken(ctx, r, p, now); err != nil {
+	if snap, err = s.settleToken(ctx, r, own, snap); err != nil {
 		return guard.Lease{}, err
 	}
-	for aged := s.aged(p.lease, r.TTL); aged || !s.confirms(now, p.lease); aged = false {
-		if now, _, err = s.extend(ctx, guard.Lease{Request: r}, p); err != nil {
+	for isDue := s.needsRenewal(own.etcdLease, r.TTL); isDue || !s.confirmsRenewal(snap, own.etcdLease); isDue = false {
+		if snap, _, err = s.renewKey(ctx, guard.Lease{Request: r}, own); err != nil {
 			return guard.Lease{}, err
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !now.holds(p) || s.gone.Has(r.Owner) { // it came too late, or was abandoned meanwhile
+	if !snap.isHolder(own) || s.abandoned.Has(r.Owner) { // The key has expired meanwhile, or the owner was abandoned.
 		return guard.Lease{}, lost(guard.Lease{Request: r}, guard.LostGone)
 	}
-	g := &grant{entry: now.line[now.index(p)], name: r.Name}
-	if !p.shared {
-		g.inherited = now.rest.leaseID
+	g := &grant{entry: snap.queue[snap.index(own)], name: r.Name}
+	if !own.shared {
+		g.inheritedLease = snap.hold.leaseID
 	}
 	if g.Since < sent.UnixMicro() || g.Epoch == 0 { // The next renewal corrects the key, which saves a write here.
-		g.Since, g.Epoch = sent.UnixMicro(), cmp.Or(g.Epoch, now.epoch)
+		g.Since, g.Epoch = sent.UnixMicro(), cmp.Or(g.Epoch, snap.epoch)
 		g.outdated.Store(true)
 	}
-	p.grant.CompareAndSwap(nil, g)
+	own.grant.CompareAndSwap(nil, g)
 	return guard.Lease{
-		Request: r, Token: p.grant.Load().token, Since: sent, Until: guard.Until(p.renewed, r.TTL), Waiters: len(now.line) > now.admitted,
+		Request: r, Token: own.grant.Load().token, Since: sent, Until: guard.Until(own.renewed, r.TTL), Waiters: len(snap.queue) > snap.admitted,
 	}, nil
 }
 
@@ -190,29 +190,29 @@ func (s *Store) Release(ctx context.Context, l guard.Lease) error {
 	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	if l.Token == 0 {
-		return storekit.ForRelease(s.abandon(ctx, l.Owner))
+		return storekit.ForRelease(s.abandonOwner(ctx, l.Owner))
 	}
-	p, g := s.grantOf(l)
+	own, g := s.grantOf(l)
 	if g == nil {
-		now, _, err := s.do(ctx, l.Name, nil)
+		snap, _, err := s.changeAndRead(ctx, l.Name, nil)
 		if err != nil {
 			return storekit.ForRelease(err)
 		}
-		return now.lost(l)
+		return snap.lost(l)
 	}
-	changes := p.unreserve()
+	changes := own.deleteHoldOps()
 	if l.Rest > 0 {
-		put, err := s.putRest(ctx, g, rest{Until: time.Now().Add(l.Rest), Value: l.Value})
+		put, err := s.putHold(ctx, g, hold{Until: time.Now().Add(l.Rest), Value: l.Value})
 		if err != nil {
 			return storekit.ForRelease(err)
 		}
 		changes = []clientv3.Op{put}
 	}
-	now, stood, err := s.leave(ctx, l.Owner, p, changes...)
-	if err != nil || stood {
+	snap, existed, err := s.removeOwner(ctx, l.Owner, own, changes...)
+	if err != nil || existed {
 		return storekit.ForRelease(err)
 	}
-	return now.lost(l)
+	return snap.lost(l)
 }
 
 func lost(l guard.Lease, reason string) error {

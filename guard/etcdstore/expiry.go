@@ -36,15 +36,15 @@ func (s *Store) expiryFor(ctx context.Context, old expiry, d time.Duration) (exp
 func (s *Store) revokeUnused(ctx context.Context, all []expiry, inUse clientv3.LeaseID) {
 	for _, e := range all {
 		if e.id != inUse && time.Now().Before(e.ends) {
-			_ = s.revoke(ctx, &lease{id: e.id})
+			_ = s.revokeLease(ctx, &etcdLease{id: e.id})
 		}
 	}
 }
 
-// revokeEmptied revokes the expiry of a rest key that this Store has deleted or replaced. No sweep would find it without its
+// revokeEmptied revokes the expiry of a hold key that this Store has deleted or replaced. No sweep would find it without its
 // key, and with frequent elections it would never run out. The id may be clientv3.NoLease.
 func (s *Store) revokeEmptied(ctx context.Context, id clientv3.LeaseID) {
 	if id != clientv3.NoLease {
-		_ = s.revoke(ctx, &lease{id: id}) // It holds no data, so a failure must not fail the call.
+		_ = s.revokeLease(ctx, &etcdLease{id: id}) // It holds no data, so a failure must not fail the call.
 	}
 }

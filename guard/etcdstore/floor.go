@@ -10,28 +10,28 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 )
 
-// settleToken makes the token of p, which is about to be granted, count from the current epoch and
+// settleToken makes the token of an owner that is about to get its grant count from the current epoch and
 // reach r.Floor. Usually both are true already, and it sends nothing.
 //
 // A floor raises the epoch that all names share. Every replica reads that key with each grant, so its
 // tokens rise too. One of ae8f80cb would ignore an offset for one name, and its tokens would then fall.
-func (s *Store) settleToken(ctx context.Context, r guard.Request, p *place, now view) (view, error) {
-	for !p.shared && p.grant.Load() == nil && now.holds(p) {
-		e := now.line[0]
-		switch needed := int64(r.Floor) - e.revision*guard.TokensPerGrant; {
-		case needed > now.epoch: // Catching up with the clock spares other names a refusal by their fences.
-			e.Epoch = max(needed, time.Now().UnixMicro()-now.revision*guard.TokensPerGrant)
-		case e.Epoch != 0 && e.Epoch != now.epoch:
-			e.Epoch = now.epoch
+func (s *Store) settleToken(ctx context.Context, r guard.Request, own *ownerKey, snap snapshot) (snapshot, error) {
+	for !own.shared && own.grant.Load() == nil && snap.isHolder(own) {
+		e := snap.queue[0]
+		switch needed := int64(r.Floor) - e.createRevision*guard.TokensPerGrant; {
+		case needed > snap.epoch: // Catching up with the clock spares other names a refusal by their fences.
+			e.Epoch = max(needed, time.Now().UnixMicro()-snap.revision*guard.TokensPerGrant)
+		case e.Epoch != 0 && e.Epoch != snap.epoch:
+			e.Epoch = snap.epoch
 		default:
-			return now, nil
+			return snap, nil
 		}
-		when := []clientv3.Cmp{e.unchanged(), clientv3.Compare(clientv3.Value(epochKey), "=", strconv.FormatInt(now.epoch, 10))}
+		when := []clientv3.Cmp{e.unchanged(), clientv3.Compare(clientv3.Value(epochKey), "=", strconv.FormatInt(snap.epoch, 10))}
 		var err error
-		if now, _, err = s.do(ctx, p.name, when, p.write(e), clientv3.OpPut(epochKey, strconv.FormatInt(e.Epoch, 10))); err != nil {
-			s.doubt(p)
-			return view{}, err
+		if snap, _, err = s.changeAndRead(ctx, own.name, when, own.write(e), clientv3.OpPut(epochKey, strconv.FormatInt(e.Epoch, 10))); err != nil {
+			s.noteUnanswered(own)
+			return snapshot{}, err
 		}
 	}
-	return now, nil
+	return snap, nil
 }

@@ -15,55 +15,55 @@ var _ guard.Inspector = (*Store)(nil)
 
 // Inspect implements [guard.Inspector]. RetryIn is the whole TTL of a lease, since etcd renews it
 // without a trace, or what is left of a longer reservation.
-func (s *Store) Inspect(ctx context.Context, name string) (holders, line []guard.State, err error) {
+func (s *Store) Inspect(ctx context.Context, name string) (holders, queue []guard.State, err error) {
 	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
-	now, _, err := s.do(ctx, name, nil)
+	snap, _, err := s.changeAndRead(ctx, name, nil)
 	if err != nil {
 		return nil, nil, err
 	}
-	permits := now.permits()
-	waiting := now.line[len(permits):]
-	if holder, taken := now.holder(); taken && holder.Places == 0 {
+	permits := snap.permits()
+	waiting := snap.queue[len(permits):]
+	if holder, taken := snap.holder(); taken && holder.Places == 0 {
 		holders = append(holders, holder)
 		if len(waiting) > 0 && waiting[0].token == holder.Token {
 			waiting = waiting[1:]
 		}
 	}
 	for _, e := range permits {
-		holders = append(holders, now.state(e))
+		holders = append(holders, snap.state(e))
 	}
 	for _, e := range waiting {
-		line = append(line, guard.State{Name: name, Holder: e.Label, Trace: e.Trace, Places: e.Places})
+		queue = append(queue, guard.State{Name: name, Holder: e.Label, Trace: e.Trace, Places: e.Places})
 	}
-	return holders, line, nil
+	return holders, queue, nil
 }
 
 // List implements [guard.Inspector].
 func (s *Store) List(ctx context.Context, each func(guard.State) bool) error {
 	var keys []*mvccpb.KeyValue // of one name, which may begin on one page and end on the next
-	tell := func(a answer) bool {
+	report := func(a answer) bool {
 		if len(keys) == 0 {
 			return true
 		}
-		holder, taken := a.view(nameOf(keys[0].GetKey()), keys).holder()
+		holder, taken := a.snapshot(nameOf(keys[0].GetKey()), keys).holder()
 		keys = nil
 		return !taken || each(holder)
 	}
-	for from := names; ; {
-		page, err := s.page(ctx, names, from, 200)
+	for from := namesPrefix; ; {
+		page, err := s.page(ctx, namesPrefix, from, 200)
 		if err != nil {
 			return err
 		}
 		for _, kv := range page.GetKvs() {
-			if len(keys) > 0 && nameOf(kv.GetKey()) != nameOf(keys[0].GetKey()) && !tell(page) {
+			if len(keys) > 0 && nameOf(kv.GetKey()) != nameOf(keys[0].GetKey()) && !report(page) {
 				return nil
 			}
 			keys = append(keys, kv)
 			from = string(kv.GetKey()) + "\x00"
 		}
 		if !page.GetMore() {
-			tell(page)
+			report(page)
 			return nil
 		}
 	}
@@ -74,37 +74,37 @@ func (s *Store) page(ctx context.Context, prefix, from string, size int64, opts 
 	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
 	opts = append(opts, clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)), clientv3.WithLimit(size))
-	return s.ask(ctx, nil, clientv3.OpGet(from, opts...))
+	return s.runTxn(ctx, nil, clientv3.OpGet(from, opts...))
 }
 
 // Break implements [guard.Inspector].
 func (s *Store) Break(ctx context.Context, name string, token fence.Token) error {
 	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
-	now, _, err := s.do(ctx, name, nil)
+	snap, _, err := s.changeAndRead(ctx, name, nil)
 	if err != nil {
 		return err
 	}
-	for _, e := range now.permits() {
+	for _, e := range snap.permits() {
 		if e.token == token {
 			return s.breakPermit(ctx, name, e)
 		}
 	}
-	holder, taken := now.holder()
+	holder, taken := snap.holder()
 	if !taken || holder.Places > 0 || token < holder.Token || token >= holder.Token+guard.TokensPerGrant {
 		return lost(guard.Lease{Name: name, Token: token}, guard.LostGone)
 	}
-	key, same := restKey(name), now.sameRest()
-	if len(now.line) > 0 && now.line[0].token == holder.Token {
-		key = now.line[0].key
-		same = clientv3.Compare(clientv3.CreateRevision(key), "=", now.line[0].revision)
+	key, same := holdKey(name), snap.sameHold()
+	if len(snap.queue) > 0 && snap.queue[0].token == holder.Token {
+		key = snap.queue[0].key
+		same = clientv3.Compare(clientv3.CreateRevision(key), "=", snap.queue[0].createRevision)
 	}
-	_, done, err := s.do(ctx, name, []clientv3.Cmp{same}, clientv3.OpDelete(restKey(name)), clientv3.OpDelete(key))
+	_, done, err := s.changeAndRead(ctx, name, []clientv3.Cmp{same}, clientv3.OpDelete(holdKey(name)), clientv3.OpDelete(key))
 	if err == nil && !done { // The grant may live on in a reservation that has just changed.
 		return s.Break(ctx, name, token)
 	}
 	if done {
-		s.revokeEmptied(ctx, now.rest.leaseID)
+		s.revokeEmptied(ctx, snap.hold.leaseID)
 	}
 	return err
 }

@@ -60,8 +60,8 @@ func (s *Store) possibleJobs(ctx context.Context, keys []*mvccpb.KeyValue, end s
 	// One comparison rules out most ranges. Nested transactions repeat each name twice, and etcd
 	// writes them to its log even if they only read.
 	first := keys[0].GetKey()
-	a, err := s.ask(ctx, []clientv3.Cmp{noJob(first).WithRange(end)}, clientv3.OpGet(string(first), clientv3.WithCountOnly()))
-	if err != nil || a.done {
+	a, err := s.runTxn(ctx, []clientv3.Cmp{noJob(first).WithRange(end)}, clientv3.OpGet(string(first), clientv3.WithCountOnly()))
+	if err != nil || a.succeeded {
 		return nil, err
 	}
 	reads := make([]clientv3.Op, len(keys))

@@ -13,47 +13,47 @@ import (
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 )
 
-// lease is one of etcd's. It serves one owner after the other, so that a lock costs two writes and
+// etcdLease is the lease of an owner's key. It serves one owner after the other, so that a lock costs two writes and
 // not four.
-type lease struct {
+type etcdLease struct {
 	id      clientv3.LeaseID
 	seconds int64
 
-	// Of the last renewal that was answered. Store.mu protects these.
-	renewed time.Time // when it was sent
-	term    uint64
+	// These describe the last renewal that was answered, or the creation of the lease. Store.mu protects them.
+	renewed time.Time // The request was sent then.
+	term    uint64    // The answer had this Raft term.
 }
 
-// lease returns one that has no key and was renewed a moment ago.
-func (s *Store) lease(ctx context.Context, seconds int64) (*lease, error) {
+// takeLease returns an idle or a new etcd lease. It has no key, and at least three quarters of its time are left.
+func (s *Store) takeLease(ctx context.Context, seconds int64) (*etcdLease, error) {
 	s.mu.Lock()
-	var l *lease
-	if idle := s.idle[seconds]; len(idle) > 0 {
-		l, s.idle[seconds] = idle[len(idle)-1], idle[:len(idle)-1]
+	var el *etcdLease
+	if idle := s.idleLeases[seconds]; len(idle) > 0 {
+		el, s.idleLeases[seconds] = idle[len(idle)-1], idle[:len(idle)-1]
 	}
 	s.mu.Unlock()
-	if l != nil {
+	if el != nil {
 		var err error
-		if s.aged(l, time.Duration(seconds)*time.Second) {
-			err = s.renew(ctx, l)
+		if s.needsRenewal(el, time.Duration(seconds)*time.Second) {
+			err = s.renewLease(ctx, el)
 		}
 		if !errors.Is(err, rpctypes.ErrLeaseNotFound) {
-			return l, err
+			return el, err
 		}
 		s.mu.Lock()
-		delete(s.idle, seconds) // the others have been idle for longer
+		delete(s.idleLeases, seconds) // The others have been idle for longer.
 		s.mu.Unlock()
 	}
 	return s.newLease(ctx, seconds)
 }
 
-func (s *Store) newLease(ctx context.Context, seconds int64) (*lease, error) {
+func (s *Store) newLease(ctx context.Context, seconds int64) (*etcdLease, error) {
 	sent := time.Now()
 	granted, err := s.grantLease(ctx, seconds)
 	if err != nil {
 		return nil, s.explain(ctx, &s.locks.write, err)
 	}
-	return &lease{granted.ID, seconds, sent, granted.GetRaftTerm()}, nil
+	return &etcdLease{granted.ID, seconds, sent, granted.GetRaftTerm()}, nil
 }
 
 func (s *Store) grantLease(ctx context.Context, seconds int64) (_ *clientv3.LeaseGrantResponse, err error) {
@@ -78,28 +78,28 @@ func (s *Store) leaseLength(ctx context.Context, id clientv3.LeaseID) (_ time.Du
 // inSeconds rounds up: etcd counts whole seconds.
 func inSeconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }
 
-// aged reports whether a quarter of ttl has passed since l was renewed.
-func (s *Store) aged(l *lease, ttl time.Duration) bool {
+// needsRenewal reports whether a quarter of ttl has passed since el was renewed.
+func (s *Store) needsRenewal(el *etcdLease, ttl time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	age := time.Now().Round(0).Sub(l.renewed.Round(0)) // by the wall clock: Go's stands still while the machine sleeps
+	age := time.Now().Round(0).Sub(el.renewed.Round(0)) // by the wall clock: Go's stands still while the machine sleeps
 	return age < 0 || age >= ttl/4
 }
 
-// confirms reports whether etcd has had no new leader between the last renewal of l and now. A leader that
-// was frozen may renew a lease before it hears that there is another one, which knows nothing of that.
-func (s *Store) confirms(now view, l *lease) bool {
+// confirmsRenewal reports whether etcd has had no new leader between the last renewal of el and snap. A leader that
+// was frozen may answer a renewal before it hears of its successor, and the successor never learns of that renewal.
+func (s *Store) confirmsRenewal(snap snapshot, el *etcdLease) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return l.term == now.term
+	return el.term == snap.term
 }
 
-func (s *Store) renew(ctx context.Context, l *lease) error {
+func (s *Store) renewLease(ctx context.Context, el *etcdLease) error {
 	var sent time.Time
 	res, err := repeat(ctx, s, func(ctx context.Context) (*etcdserverpb.LeaseKeepAliveResponse, error) {
 		return leader.Seek(ctx, shiftingTurns(s.client, func(ctx context.Context) (*etcdserverpb.LeaseKeepAliveResponse, error) {
 			sent = time.Now()
-			return s.keepAlive(ctx, l.id)
+			return s.keepAlive(ctx, el.id)
 		}))
 	})
 	if err != nil {
@@ -107,22 +107,22 @@ func (s *Store) renew(ctx context.Context, l *lease) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l.renewed, l.term = sent, res.GetHeader().GetRaftTerm()
+	el.renewed, el.term = sent, res.GetHeader().GetRaftTerm()
 	return nil
 }
 
-// spare keeps l for the next owner.
-func (s *Store) spare(l *lease) {
+// keepForReuse keeps el for the next owner.
+func (s *Store) keepForReuse(el *etcdLease) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.idle[l.seconds] = append(s.idle[l.seconds], l)
+	s.idleLeases[el.seconds] = append(s.idleLeases[el.seconds], el)
 }
 
-// revoke ends l and deletes its key.
-func (s *Store) revoke(ctx context.Context, l *lease) error {
+// revokeLease ends el and deletes its key.
+func (s *Store) revokeLease(ctx context.Context, el *etcdLease) error {
 	err := storekit.Call(panicked, func() error {
 		res, err := leader.Prefer(ctx, func(ctx context.Context) (*clientv3.LeaseRevokeResponse, error) {
-			return s.client.Revoke(ctx, l.id)
+			return s.client.Revoke(ctx, el.id)
 		})
 		if err == nil {
 			s.revision.raise(res.Header.GetRevision())

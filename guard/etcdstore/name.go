@@ -16,30 +16,30 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 )
 
-// All keys of a name are under root{name}/. One is called rest; each other one is of an owner, and the
-// oldest of them has the name. Shared holders are described in shared.go.
+// All keys of a name begin with holdfast/{NAME}/. The hold key ends in "rest". Each other key belongs to an owner, and
+// the owner of the oldest one holds the name. Shared holders are described in shared.go.
 const (
-	root     = "holdfast/"
-	names    = root + "{"
-	maxLabel = 128
+	root        = "holdfast/"
+	namesPrefix = root + "{"
+	maxLabel    = 128
 )
 
-func under(name string) string   { return names + name + "}/" }
-func restKey(name string) string { return under(name) + "rest" }
+func prefixOf(name string) string { return namesPrefix + name + "}/" }
+func holdKey(name string) string  { return prefixOf(name) + "rest" }
 
 // nameOf returns the name that a key is of.
 func nameOf(key []byte) string {
-	name, _, _ := strings.Cut(strings.TrimPrefix(string(key), names), "}/")
+	name, _, _ := strings.Cut(strings.TrimPrefix(string(key), namesPrefix), "}/")
 	return name
 }
 
-// entry is the key of an owner.
+// entry is an owner's key as etcd stores it.
 type entry struct {
-	key      string
-	revision int64 // of etcd, when the key was created
-	modified int64 // It is the revision of the last write.
-	token    fence.Token
-	leaseID  clientv3.LeaseID
+	key            string
+	createRevision int64
+	modRevision    int64
+	token          fence.Token
+	leaseID        clientv3.LeaseID
 
 	// The value of the key, in JSON.
 	Label, Trace string
@@ -50,10 +50,10 @@ type entry struct {
 	Epoch        int64         `json:",omitempty"` // It fixes a holder's token. Without it the current epoch applies.
 }
 
-// rest says that a name stays taken after its holder has left it, or has died.
-type rest struct {
-	revision int64 // of etcd, when it was written
-	leaseID  clientv3.LeaseID
+// hold is the hold key of a name. It keeps the name taken without an owner's key, as a cool-down or as a reservation.
+type hold struct {
+	modRevision int64 // It is 0 if the name has no hold key.
+	leaseID     clientv3.LeaseID
 
 	// grant.hasReservation depends on the order of the first two fields.
 	Reserved bool        `json:",omitempty"` // The holder has not released the name.
@@ -66,91 +66,90 @@ type rest struct {
 	Since        int64
 }
 
-// view is a name at one moment.
-type view struct {
-	name     string
-	revision int64 // of etcd, as is term
-	term     uint64
-	mark     fence.Token // who came now would have this token
-	line     []entry     // the oldest first
-	rest     rest
-	epoch    int64
-	claims   *atomic.Int64 // It counts the callers who share this view and want a free permit.
-	admitted int           // So many entries at the front of line hold the name, unless the rest key keeps them out.
+// snapshot is the keys of a name at one revision.
+type snapshot struct {
+	name         string
+	revision     int64
+	term         uint64      // It changes with etcd's leader.
+	highestToken fence.Token // No key so far has a higher token.
+	queue        []entry     // The oldest key comes first, so the holders precede the waiters.
+	hold         hold
+	epoch        int64
+	claims       *atomic.Int64 // It counts the callers who share this snapshot and want a free permit.
+	admitted     int           // So many entries at the front of the queue hold the name, unless the hold key blocks them.
 }
 
-// do makes the changes if all of when is true, and returns what the name is then. It is one
-// transaction.
-func (s *Store) do(ctx context.Context, name string, when []clientv3.Cmp, changes ...clientv3.Op) (now view, done bool, err error) {
-	a, err := s.ask(ctx, when, clientv3.OpGet(under(name), clientv3.WithPrefix()), changes...)
+// changeAndRead makes the changes if all of when is true, and then reads the keys of the name. It is one transaction.
+func (s *Store) changeAndRead(ctx context.Context, name string, when []clientv3.Cmp, changes ...clientv3.Op) (snap snapshot, done bool, err error) {
+	a, err := s.runTxn(ctx, when, clientv3.OpGet(prefixOf(name), clientv3.WithPrefix()), changes...)
 	if err != nil {
-		return view{}, false, err
+		return snapshot{}, false, err
 	}
-	return a.view(name, a.GetKvs()), a.done, nil
+	return a.snapshot(name, a.GetKvs()), a.succeeded, nil
 }
 
-// view reads the keys of a name.
-func (a answer) view(name string, keys []*mvccpb.KeyValue) view {
-	v := view{name: name, revision: a.revision, term: a.term, epoch: a.epoch, mark: a.token(a.revision)}
+// snapshot parses the keys of a name.
+func (a answer) snapshot(name string, keys []*mvccpb.KeyValue) snapshot {
+	snap := snapshot{name: name, revision: a.revision, term: a.term, epoch: a.epoch, highestToken: a.token(a.revision)}
 	for _, kv := range keys {
-		if string(kv.GetKey()) == restKey(name) {
-			v.rest.revision, v.rest.leaseID = kv.GetModRevision(), clientv3.LeaseID(kv.GetLease())
-			_ = json.Unmarshal(kv.GetValue(), &v.rest) // what others wrote there is no rest
+		if string(kv.GetKey()) == holdKey(name) {
+			snap.hold.modRevision, snap.hold.leaseID = kv.GetModRevision(), clientv3.LeaseID(kv.GetLease())
+			_ = json.Unmarshal(kv.GetValue(), &snap.hold) // Another program's value blocks nobody.
 			continue
 		}
-		e := entry{key: string(kv.GetKey()), revision: kv.GetCreateRevision(), modified: kv.GetModRevision(), leaseID: clientv3.LeaseID(kv.GetLease())}
+		e := entry{key: string(kv.GetKey()), createRevision: kv.GetCreateRevision(), modRevision: kv.GetModRevision(), leaseID: clientv3.LeaseID(kv.GetLease())}
 		_ = json.Unmarshal(kv.GetValue(), &e)
-		e.token = fence.Token(cmp.Or(e.Epoch, a.epoch) + e.revision*guard.TokensPerGrant)
-		v.line = append(v.line, e)
+		e.token = fence.Token(cmp.Or(e.Epoch, a.epoch) + e.createRevision*guard.TokensPerGrant)
+		snap.queue = append(snap.queue, e)
 	}
-	slices.SortFunc(v.line, func(a, b entry) int { return cmp.Compare(a.revision, b.revision) })
-	v.admitted = admitted(v.line)
-	return v
+	slices.SortFunc(snap.queue, func(a, b entry) int { return cmp.Compare(a.createRevision, b.createRevision) })
+	snap.admitted = admitted(snap.queue)
+	return snap
 }
 
-// rests reports whether the rest key keeps the whole queue out: it is a cool-down, or the reservation
+// holdBlocksQueue reports whether the hold key keeps the whole queue out: it is a cool-down, or the reservation
 // of a holder whose key has expired.
-func (v view) rests() bool {
-	return time.Now().Before(v.rest.Until) && (len(v.line) == 0 || v.line[0].Places > 0 || v.line[0].token != v.rest.Token)
+func (snap snapshot) holdBlocksQueue() bool {
+	return time.Now().Before(snap.hold.Until) && (len(snap.queue) == 0 || snap.queue[0].Places > 0 || snap.queue[0].token != snap.hold.Token)
 }
 
-// index returns the position of p's key, or -1 if it has none or p is nil.
-func (v view) index(p *place) int {
-	for i := 0; p != nil && i < len(v.line); i++ {
-		if v.line[i].key == p.key {
+// index returns the position of own in the queue, or -1 if it is missing or nil.
+func (snap snapshot) index(own *ownerKey) int {
+	for i := 0; own != nil && i < len(snap.queue); i++ {
+		if snap.queue[i].key == own.key {
 			return i
 		}
 	}
 	return -1
 }
 
-func (v view) has(p *place) bool { return v.index(p) >= 0 }
+func (snap snapshot) has(own *ownerKey) bool { return snap.index(own) >= 0 }
 
-func (v view) holds(p *place) bool {
-	i := v.index(p)
-	return i >= 0 && i < v.admitted && (!v.rests() || p.hasPermit())
+func (snap snapshot) isHolder(own *ownerKey) bool {
+	i := snap.index(own)
+	return i >= 0 && i < snap.admitted && (!snap.holdBlocksQueue() || own.hasPermit())
 }
 
-// state describes e as a holder of v's name.
-func (v view) state(e entry) guard.State {
+// state describes e as a holder of the name.
+func (snap snapshot) state(e entry) guard.State {
 	return guard.State{
-		Name: v.name, Holder: e.Label, Trace: e.Trace, Token: e.token, Places: e.Places,
-		RetryIn: cmp.Or(e.KeyTTL, e.TTL), Age: age(e.Since), Mark: v.mark,
+		Name: snap.name, Holder: e.Label, Trace: e.Trace, Token: e.token, Places: e.Places,
+		RetryIn: cmp.Or(e.KeyTTL, e.TTL), Age: age(e.Since), Mark: snap.highestToken,
 	}
 }
 
-// holder returns who has the name, or that it rests, and whether it is taken at all.
-func (v view) holder() (s guard.State, taken bool) {
-	s = guard.State{Name: v.name, Mark: v.mark}
-	left := time.Until(v.rest.Until)
+// holder describes the first holder or the cool-down, and reports whether the name is taken at all.
+func (snap snapshot) holder() (s guard.State, taken bool) {
+	s = guard.State{Name: snap.name, Mark: snap.highestToken}
+	left := time.Until(snap.hold.Until)
 	switch {
-	case v.rests():
-		s.Rests, s.Token, s.Value, s.RetryIn = !v.rest.Reserved, v.rest.Token, v.rest.Value, left
-		s.Holder, s.Trace, s.Age = v.rest.Label, v.rest.Trace, age(v.rest.Since)
-	case len(v.line) > 0:
-		h := v.line[0]
-		s = v.state(h)
-		if left > 0 && v.rest.Token == h.token {
+	case snap.holdBlocksQueue():
+		s.Rests, s.Token, s.Value, s.RetryIn = !snap.hold.Reserved, snap.hold.Token, snap.hold.Value, left
+		s.Holder, s.Trace, s.Age = snap.hold.Label, snap.hold.Trace, age(snap.hold.Since)
+	case len(snap.queue) > 0:
+		h := snap.queue[0]
+		s = snap.state(h)
+		if left > 0 && snap.hold.Token == h.token {
 			s.RetryIn = max(left, s.RetryIn)
 		}
 	default:
@@ -167,17 +166,17 @@ func age(since int64) time.Duration {
 	return max(1, time.Since(time.UnixMicro(since)))
 }
 
-// lost returns the error for l, which is over in v.
-func (v view) lost(l guard.Lease) error {
-	if _, taken := v.holder(); taken {
+// lost returns the error for l, which is over in snap.
+func (snap snapshot) lost(l guard.Lease) error {
+	if _, taken := snap.holder(); taken {
 		return lost(l, guard.LostTaken)
 	}
 	return lost(l, guard.LostGone)
 }
 
-// put writes the key of p. The epoch is 0 for a waiter, whose token is not decided yet.
-func (p *place) put(r guard.Request, epoch int64) clientv3.Op {
-	return p.write(entry{
+// put returns the write of the owner's key. The epoch is 0 for a waiter, whose token is not decided yet.
+func (own *ownerKey) put(r guard.Request, epoch int64) clientv3.Op {
+	return own.write(entry{
 		Label: r.Label[:min(len(r.Label), maxLabel)], Trace: r.Trace, TTL: r.TTL, Since: time.Now().UnixMicro(),
 		Places: r.Places, Epoch: epoch,
 	})
@@ -185,24 +184,24 @@ func (p *place) put(r guard.Request, epoch int64) clientv3.Op {
 
 // unchanged is true until e's key is written or deleted.
 func (e entry) unchanged() clientv3.Cmp {
-	return clientv3.Compare(clientv3.ModRevision(e.key), "=", e.modified)
+	return clientv3.Compare(clientv3.ModRevision(e.key), "=", e.modRevision)
 }
 
-func (p *place) write(e entry) clientv3.Op {
-	return clientv3.OpPut(p.key, encode(e), clientv3.WithLease(p.id))
+func (own *ownerKey) write(e entry) clientv3.Op {
+	return clientv3.OpPut(own.key, encode(e), clientv3.WithLease(own.id))
 }
 
-// free is true while nothing is under the name.
-func free(name string) clientv3.Cmp {
-	return clientv3.Compare(clientv3.CreateRevision(under(name)), "=", 0).WithPrefix()
+// isFree is true while the name has no key at all.
+func isFree(name string) clientv3.Cmp {
+	return clientv3.Compare(clientv3.CreateRevision(prefixOf(name)), "=", 0).WithPrefix()
 }
 
-// exists is true while p has its key.
-func (p *place) exists() []clientv3.Cmp {
-	if g := p.grant.Load(); g != nil {
+// exists is true while the owner has its key.
+func (own *ownerKey) exists() []clientv3.Cmp {
+	if g := own.grant.Load(); g != nil {
 		return g.hasKey()
 	}
-	return []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(p.key), ">", 0)}
+	return []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(own.key), ">", 0)}
 }
 
 func encode(v any) string {

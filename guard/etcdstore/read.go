@@ -14,15 +14,15 @@ type reader struct {
 	started atomic.Int64 // It counts the reads.
 
 	turn   chan struct{} // It is full while a caller uses the fields below.
-	last   view
+	last   snapshot
 	number int64 // It says which read returned last.
 }
 
 // read returns the name as it was at some moment during the call.
-func (s *Store) read(ctx context.Context, name string, shared bool) (view, error) {
+func (s *Store) read(ctx context.Context, name string, shared bool) (snapshot, error) {
 	if !shared {
-		now, _, err := s.do(ctx, name, nil)
-		return now, err
+		snap, _, err := s.changeAndRead(ctx, name, nil)
+		return snap, err
 	}
 	r, done := s.readerOf(name)
 	defer done()
@@ -31,16 +31,16 @@ func (s *Store) read(ctx context.Context, name string, shared bool) (view, error
 	case r.turn <- struct{}{}:
 		defer func() { <-r.turn }()
 	case <-ctx.Done():
-		return view{}, s.explain(ctx, &s.locks.read, ctx.Err())
+		return snapshot{}, s.explain(ctx, &s.locks.read, ctx.Err())
 	}
 	if r.number <= tooOld {
 		number := r.started.Add(1)
-		now, _, err := s.do(ctx, name, nil)
+		snap, _, err := s.changeAndRead(ctx, name, nil)
 		if err != nil {
-			return view{}, err
+			return snapshot{}, err
 		}
-		now.claims = new(atomic.Int64)
-		r.last, r.number = now, number
+		snap.claims = new(atomic.Int64)
+		r.last, r.number = snap, number
 	}
 	return r.last, nil
 }
@@ -62,47 +62,47 @@ func (s *Store) readerOf(name string) (r *reader, done func()) {
 	}
 }
 
-// doAndGet is like [Store.do], but its view has only one key.
-func (s *Store) doAndGet(ctx context.Context, name, key string, when []clientv3.Cmp, changes ...clientv3.Op) (view, bool, error) {
-	a, err := s.ask(ctx, when, clientv3.OpGet(key), changes...)
-	return a.view(name, a.GetKvs()), a.done, err
+// changeAndGet is like [Store.changeAndRead], but its snapshot has only one key.
+func (s *Store) changeAndGet(ctx context.Context, name, key string, when []clientv3.Cmp, changes ...clientv3.Op) (snapshot, bool, error) {
+	a, err := s.runTxn(ctx, when, clientv3.OpGet(key), changes...)
+	return a.snapshot(name, a.GetKvs()), a.succeeded, err
 }
 
-// change is [Store.do] for p's name. A shared owner reads the name after the transaction, and once it
+// changeAsOwner is [Store.changeAndRead] for the name of own. A shared owner reads the name after the transaction, and once it
 // has a permit it sees only its own key.
-func (s *Store) change(ctx context.Context, p *place, when []clientv3.Cmp, changes ...clientv3.Op) (view, bool, error) {
-	if !p.shared {
-		return s.do(ctx, p.name, when, changes...)
+func (s *Store) changeAsOwner(ctx context.Context, own *ownerKey, when []clientv3.Cmp, changes ...clientv3.Op) (snapshot, bool, error) {
+	if !own.shared {
+		return s.changeAndRead(ctx, own.name, when, changes...)
 	}
-	now, done, err := s.doAndGet(ctx, p.name, p.key, when, changes...)
-	if err == nil && !p.hasPermit() {
-		now, err = s.read(ctx, p.name, true)
+	snap, done, err := s.changeAndGet(ctx, own.name, own.key, when, changes...)
+	if err == nil && !own.hasPermit() {
+		snap, err = s.read(ctx, own.name, true)
 	}
-	return now, done, err
+	return snap, done, err
 }
 
-// remove deletes p's key and makes the changes, if the key exists. A shared owner then sees only the
-// rest key.
-func (s *Store) remove(ctx context.Context, p *place, changes []clientv3.Op) (view, bool, error) {
-	plain := len(changes) == 1 && changes[0].IsDelete()
-	changes = append(changes, clientv3.OpDelete(p.key))
-	if plain && ctx.Err() == nil { // It deletes the rest key, so after a success there is nothing to see.
-		res, err := s.commitIn(ctx, &s.deletions, under(p.name), clientv3.OpTxn(p.exists(), changes, nil))
+// deleteKey deletes the owner's key and makes the changes, if the key exists. A shared owner then sees only the
+// hold key.
+func (s *Store) deleteKey(ctx context.Context, own *ownerKey, changes []clientv3.Op) (snapshot, bool, error) {
+	onlyDeletes := len(changes) == 1 && changes[0].IsDelete()
+	changes = append(changes, clientv3.OpDelete(own.key))
+	if onlyDeletes && ctx.Err() == nil { // It deletes the hold key, so after a success there is nothing to see.
+		res, err := s.commitIn(ctx, &s.deletions, prefixOf(own.name), clientv3.OpTxn(own.exists(), changes, nil))
 		if err == nil {
 			s.accepted(&s.locks.write)
 		}
 		if err != nil || res.Succeeded {
-			return view{}, err == nil, s.explain(ctx, &s.locks.write, err)
+			return snapshot{}, err == nil, s.explain(ctx, &s.locks.write, err)
 		}
-		now, err := s.read(ctx, p.name, false)
-		return now, false, err
+		snap, err := s.read(ctx, own.name, false)
+		return snap, false, err
 	}
-	if !p.shared {
-		return s.do(ctx, p.name, p.exists(), changes...)
+	if !own.shared {
+		return s.changeAndRead(ctx, own.name, own.exists(), changes...)
 	}
-	now, done, err := s.doAndGet(ctx, p.name, restKey(p.name), p.exists(), changes...)
+	snap, done, err := s.changeAndGet(ctx, own.name, holdKey(own.name), own.exists(), changes...)
 	if err == nil && !done {
-		now, err = s.read(ctx, p.name, true)
+		snap, err = s.read(ctx, own.name, true)
 	}
-	return now, done, err
+	return snap, done, err
 }

@@ -23,9 +23,9 @@ const savedPrefix = root + "saved/"
 
 // saved is the key of a saved value. It holds the exported fields as a line of JSON, then the value.
 type saved struct {
-	revision int64
-	leaseID  clientv3.LeaseID
-	value    string
+	modRevision int64
+	leaseID     clientv3.LeaseID
+	value       string
 
 	// NoJob must be the first field: it makes the content sort before that of job records and of
 	// older releases, and etcd can compare contents; see noJob.
@@ -38,7 +38,7 @@ type saved struct {
 
 func parseSaved(kv *mvccpb.KeyValue) (saved, error) {
 	header, value, _ := bytes.Cut(kv.GetValue(), []byte("\n"))
-	v := saved{revision: kv.GetModRevision(), leaseID: clientv3.LeaseID(kv.GetLease()), value: string(value)}
+	v := saved{modRevision: kv.GetModRevision(), leaseID: clientv3.LeaseID(kv.GetLease()), value: string(value)}
 	if err := json.Unmarshal(header, &v); err != nil {
 		return saved{}, fmt.Errorf("%w: the key %q holds no saved value: %w", guard.ErrInvalid, kv.GetKey(), err)
 	}
@@ -54,11 +54,11 @@ func (v saved) current() guard.Saved {
 
 // readSaved also reports whether all of when was true at that moment.
 func (s *Store) readSaved(ctx context.Context, name string, when []clientv3.Cmp) (v saved, met bool, err error) {
-	a, err := s.ask(ctx, when, clientv3.OpGet(savedPrefix+name))
+	a, err := s.runTxn(ctx, when, clientv3.OpGet(savedPrefix+name))
 	if err == nil && len(a.GetKvs()) > 0 {
 		v, err = parseSaved(a.GetKvs()[0])
 	}
-	return v, a.done, err
+	return v, a.succeeded, err
 }
 
 // Save implements [guard.Saver]. As with Renew, l must be a lease that this Store has granted.
@@ -75,12 +75,12 @@ func (s *Store) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.V
 		case err != nil:
 			return guard.Version{}, err
 		case !holds:
-			now, _, err := s.do(ctx, l.Name, nil)
+			snap, _, err := s.changeAndRead(ctx, l.Name, nil)
 			if err != nil {
 				return guard.Version{}, err
 			}
-			if !now.reservedBy(g) {
-				return guard.Version{}, now.lost(l)
+			if !snap.reservedBy(g) {
+				return guard.Version{}, snap.lost(l)
 			}
 			proof = g.hasReservation()
 		case v.Version.Compare(old.Version) <= 0:
@@ -106,21 +106,21 @@ func (s *Store) replace(ctx context.Context, g *grant, proof []clientv3.Cmp, old
 	}
 	key := savedPrefix + g.name
 	header := encode(saved{NoJob: !runs.IsJob(v.Value), Version: v.Version, Until: time.Now().Add(v.Keep), LeaseEnds: after.ends})
-	when := append([]clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(key), "=", old.revision)}, proof...)
-	a, err := s.ask(ctx, when, clientv3.OpGet(key, clientv3.WithCountOnly()), clientv3.OpPut(key, header+"\n"+v.Value, clientv3.WithLease(after.id)))
+	when := append([]clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(key), "=", old.modRevision)}, proof...)
+	a, err := s.runTxn(ctx, when, clientv3.OpGet(key, clientv3.WithCountOnly()), clientv3.OpPut(key, header+"\n"+v.Value, clientv3.WithLease(after.id)))
 	if after.id == before.id {
-		return a.done, err
+		return a.succeeded, err
 	}
 	unused := after.id
-	if a.done {
+	if a.succeeded {
 		unused = before.id
 	}
-	if err != nil || unused != 0 && s.revoke(ctx, &lease{id: unused}) != nil {
+	if err != nil || unused != 0 && s.revokeLease(ctx, &etcdLease{id: unused}) != nil {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.savedLeases = append(g.savedLeases, before, after)
 	}
-	return a.done, err
+	return a.succeeded, err
 }
 
 // Load implements [guard.Saver] by a linearizable read. etcd has no clock, so Time is zero.

@@ -24,97 +24,97 @@ func admitted(queue []entry) int {
 }
 
 // permits returns the shared holders.
-func (v view) permits() []entry {
-	rests := v.rests()
-	for i, e := range v.line[:v.admitted] {
-		if e.Places == 0 || rests && e.Epoch == 0 { // A cool-down stops only those who still wait.
-			return v.line[:i]
+func (snap snapshot) permits() []entry {
+	isBlocked := snap.holdBlocksQueue()
+	for i, e := range snap.queue[:snap.admitted] {
+		if e.Places == 0 || isBlocked && e.Epoch == 0 { // A cool-down stops only those who still wait.
+			return snap.queue[:i]
 		}
 	}
-	return v.line[:v.admitted]
+	return snap.queue[:snap.admitted]
 }
 
-// room returns how many newcomers with that number of permits would be admitted.
-func (v view) room(permits int) int64 {
-	if v.rests() || v.admitted < len(v.line) || len(v.line) > 0 && v.line[0].Places == 0 {
+// freePermits returns how many newcomers with that number of permits would be admitted.
+func (snap snapshot) freePermits(permits int) int64 {
+	if snap.holdBlocksQueue() || snap.admitted < len(snap.queue) || len(snap.queue) > 0 && snap.queue[0].Places == 0 {
 		return 0
 	}
-	return int64(max(0, permits-len(v.line)))
+	return int64(max(0, permits-len(snap.queue)))
 }
 
-func (p *place) hasPermit() bool { return p.shared && p.grant.Load() != nil }
+func (own *ownerKey) hasPermit() bool { return own.shared && own.grant.Load() != nil }
 
-// takePermit returns the place of r's owner, which is p if it has one. It returns none if the owner
-// has yet to join the queue. The view comes from [Store.read].
-func (s *Store) takePermit(ctx context.Context, r guard.Request, p *place, now view) (*place, view, error) {
+// takePermit returns the key of r's owner, which is own if it has one. It returns nil if the owner
+// has yet to join the queue. The snapshot comes from [Store.read].
+func (s *Store) takePermit(ctx context.Context, r guard.Request, own *ownerKey, snap snapshot) (*ownerKey, snapshot, error) {
 	var err error
-	for p == nil && now.room(r.Places) > 0 {
-		if now.claims.Add(1) <= now.room(r.Places) {
-			p, now, err = s.join(ctx, r, inSeconds(r.TTL), now.epoch)
+	for own == nil && snap.freePermits(r.Places) > 0 {
+		if snap.claims.Add(1) <= snap.freePermits(r.Places) {
+			own, snap, err = s.createKey(ctx, r, inSeconds(r.TTL), snap.epoch)
 		} else { // Other callers of this process are taking the free permits, so a write would be wasted.
-			now, err = s.read(ctx, r.Name, true)
+			snap, err = s.read(ctx, r.Name, true)
 		}
 		if err != nil {
-			return nil, view{}, err
+			return nil, snapshot{}, err
 		}
 	}
-	if p != nil && p.seconds > waits && !now.holds(p) { // Others were faster, and a waiter must have a short lease.
-		_, _, err = s.leave(ctx, r.Owner, p)
-		p = nil
+	if own != nil && own.seconds > waiterSeconds && !snap.isHolder(own) { // Others were faster, and a waiter must have a short lease.
+		_, _, err = s.removeOwner(ctx, r.Owner, own)
+		own = nil
 	}
-	return p, now, err
+	return own, snap, err
 }
 
 // renewPermit is Renew for a shared holder.
-func (s *Store) renewPermit(ctx context.Context, l guard.Lease, p *place, g *grant) (guard.Lease, error) {
-	if p.replaced != nil { // A delayed write must not move the key back to the shorter lease.
-		if err := s.revoke(ctx, p.replaced); err != nil {
+func (s *Store) renewPermit(ctx context.Context, l guard.Lease, own *ownerKey, g *grant) (guard.Lease, error) {
+	if own.replacedLease != nil { // A delayed write must not move the key back to the shorter lease.
+		if err := s.revokeLease(ctx, own.replacedLease); err != nil {
 			return guard.Lease{}, err
 		}
 	}
 	for sent := time.Now(); ; {
-		now, _, err := s.refresh(ctx, l, p, g)
+		snap, _, err := s.renewGrant(ctx, l, own, g)
 		switch {
 		case err != nil:
 			return guard.Lease{}, err
-		case !now.has(p):
+		case !snap.has(own):
 			return guard.Lease{}, lost(l, guard.LostGone)
-		case inSeconds(l.TTL) > p.seconds:
-			if err := s.lengthen(ctx, l, p, now.line[now.index(p)]); err != nil {
+		case inSeconds(l.TTL) > own.seconds:
+			if err := s.lengthenPermit(ctx, l, own, snap.queue[snap.index(own)]); err != nil {
 				return guard.Lease{}, err
 			}
 			return s.Renew(ctx, l)
-		case s.confirms(now, p.lease):
+		case s.confirmsRenewal(snap, own.etcdLease):
 			l.Since, l.Until = sent, guard.Until(sent, l.TTL)
 			return l, nil
 		}
 	}
 }
 
-// lengthen moves a shared holder's key to an etcd lease of l.TTL, unless it has changed since e.
+// lengthenPermit moves a shared holder's key to an etcd lease of l.TTL, unless it has changed since e.
 // A reservation would not do, because a name has only one.
-func (s *Store) lengthen(ctx context.Context, l guard.Lease, p *place, e entry) error {
-	longer, err := s.lease(ctx, inSeconds(l.TTL))
+func (s *Store) lengthenPermit(ctx context.Context, l guard.Lease, own *ownerKey, e entry) error {
+	el, err := s.takeLease(ctx, inSeconds(l.TTL))
 	if err != nil {
 		return err
 	}
 	e.TTL = l.TTL
-	to := &place{lease: longer, name: p.name, key: p.key, shared: true, replaced: p.lease, unsure: true, asked: func() {}}
-	to.grant.Store(&grant{entry: e, name: p.name})
+	longer := &ownerKey{etcdLease: el, name: own.name, key: own.key, shared: true, replacedLease: own.etcdLease, hasUnansweredRequest: true, stopWaiting: func() {}}
+	longer.grant.Store(&grant{entry: e, name: own.name})
 	// If no answer comes, the write of the next renewal undoes the move or prevents it.
-	p.grant.Load().outdated.Store(true)
-	s.doubt(p)
-	_, moved, err := s.change(ctx, p, []clientv3.Cmp{e.unchanged()}, to.write(e))
-	if err != nil || moved && s.enter(l.Owner, to) {
+	own.grant.Load().outdated.Store(true)
+	s.noteUnanswered(own)
+	_, moved, err := s.changeAsOwner(ctx, own, []clientv3.Cmp{e.unchanged()}, longer.write(e))
+	if err != nil || moved && s.rememberOwner(l.Owner, longer) {
 		return err
 	}
-	return s.revoke(ctx, longer)
+	return s.revokeLease(ctx, el)
 }
 
 // breakPermit is Break for the shared holder e.
 func (s *Store) breakPermit(ctx context.Context, name string, e entry) error {
 	g := grant{entry: e}
-	_, done, err := s.doAndGet(ctx, name, e.key, g.hasKey(), clientv3.OpDelete(e.key))
+	_, done, err := s.changeAndGet(ctx, name, e.key, g.hasKey(), clientv3.OpDelete(e.key))
 	if err == nil && !done {
 		return lost(guard.Lease{Name: name, Token: e.token}, guard.LostGone)
 	}

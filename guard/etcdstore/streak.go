@@ -38,78 +38,78 @@ func (k *streak) note(free bool, epoch int64) {
 	}
 }
 
-// lookOrTake returns the name's state and the owner's place, which is p unless it has taken a free name.
-func (s *Store) lookOrTake(ctx context.Context, r guard.Request, p *place) (_ *place, now view, err error) {
-	if p != nil || r.Places > 0 {
-		now, err = s.look(ctx, r)
-		return p, now, err
+// readOrTake returns a snapshot of the name and the owner's key, which is own unless the owner has taken a free name.
+func (s *Store) readOrTake(ctx context.Context, r guard.Request, own *ownerKey) (_ *ownerKey, snap snapshot, err error) {
+	if own != nil || r.Places > 0 {
+		snap, err = s.readForAcquire(ctx, r)
+		return own, snap, err
 	}
 	if epoch, ok := s.streak.lasts(); ok {
-		p, now, err = s.takeUnseen(ctx, r, epoch)
+		own, snap, err = s.takeWithoutRead(ctx, r, epoch)
 	} else {
-		now, err = s.look(ctx, r)
+		snap, err = s.readForAcquire(ctx, r)
 	}
-	s.streak.note(err == nil && (p != nil || len(now.line) == 0 && now.rest.revision == 0), now.epoch)
-	return p, now, err
+	s.streak.note(err == nil && (own != nil || len(snap.queue) == 0 && snap.hold.modRevision == 0), snap.epoch)
+	return own, snap, err
 }
 
-// look is the read with which an acquisition begins. No streak can begin on a server that it refuses.
-func (s *Store) look(ctx context.Context, r guard.Request) (view, error) {
-	now, err := s.read(ctx, r.Name, r.Places > 0)
+// readForAcquire is the read with which an acquisition begins. No streak can begin on a server that it refuses.
+func (s *Store) readForAcquire(ctx context.Context, r guard.Request) (snapshot, error) {
+	snap, err := s.read(ctx, r.Name, r.Places > 0)
 	if err != nil {
-		return view{}, err
+		return snapshot{}, err
 	}
-	return now, s.refuseOldServer(ctx)
+	return snap, s.refuseOldServer(ctx)
 }
 
-// takeUnseen asks for a name without a read. If the node is silent, the others can still refuse or grant it.
-func (s *Store) takeUnseen(ctx context.Context, r guard.Request, epoch int64) (p *place, now view, err error) {
-	var l *lease
+// takeWithoutRead creates the owner's key if the name is free. If the node is silent, the others can still refuse or grant it.
+func (s *Store) takeWithoutRead(ctx context.Context, r guard.Request, epoch int64) (own *ownerKey, snap snapshot, err error) {
+	var el *etcdLease
 	seen, err := s.unlessOvertaken(ctx, r, func(ctx context.Context) (err error) {
-		l, err = s.lease(ctx, inSeconds(r.TTL))
+		el, err = s.takeLease(ctx, inSeconds(r.TTL))
 		return err
 	})
 	if err == nil && seen == nil {
 		seen, err = s.unlessOvertaken(ctx, r, func(ctx context.Context) (err error) {
-			p, now, err = s.joinWith(ctx, r, l, epoch, free(r.Name))
+			own, snap, err = s.createKeyWith(ctx, r, el, epoch, isFree(r.Name))
 			return err
 		})
 	}
 	if seen == nil {
-		return p, now, err
+		return own, snap, err
 	}
-	if p == nil || seen.has(p) {
-		return p, *seen, nil
+	if own == nil || seen.has(own) {
+		return own, *seen, nil
 	}
-	if err := s.withdraw(ctx, r.Owner, p, *seen); err != nil {
-		return p, view{}, err
+	if err := s.cancelUnansweredPut(ctx, r.Owner, own, *seen); err != nil {
+		return own, snapshot{}, err
 	}
 	return nil, *seen, nil
 }
 
-// withdraw ends the lease of p, so that its write fails if it still arrives. It waits for that if the name is free,
-// since the late write could take the name and refuse the owner's next one.
-func (s *Store) withdraw(ctx context.Context, owner string, p *place, now view) error {
-	if _, taken := now.holder(); taken {
+// cancelUnansweredPut revokes the etcd lease of own, so that its write fails if it still arrives. It waits for that if the name
+// is free, since the late write could take the name and refuse the owner's next one.
+func (s *Store) cancelUnansweredPut(ctx context.Context, owner string, own *ownerKey, snap snapshot) error {
+	if _, taken := snap.holder(); taken {
 		go func() {
 			ctx, cancel := storekit.Limit(context.WithoutCancel(ctx))
 			defer cancel()
-			_, _ = repeat(ctx, s, func(ctx context.Context) (bool, error) { return true, s.revoke(ctx, p.lease) })
+			_, _ = repeat(ctx, s, func(ctx context.Context) (bool, error) { return true, s.revokeLease(ctx, own.etcdLease) })
 		}()
-	} else if err := s.revoke(ctx, p.lease); err != nil {
+	} else if err := s.revokeLease(ctx, own.etcdLease); err != nil {
 		return err
 	}
-	s.forget(owner)
+	s.forgetOwner(owner)
 	return nil
 }
 
 // unlessOvertaken returns the error of write. If write is overdue and [Store.overtake] ends first, it cancels write
 // and returns the result of that instead.
-func (s *Store) unlessOvertaken(ctx context.Context, r guard.Request, write func(context.Context) error) (*view, error) {
+func (s *Store) unlessOvertaken(ctx context.Context, r guard.Request, write func(context.Context) error) (*snapshot, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var (
-		seen    *view
+		seen    *snapshot
 		seenErr error
 		ended   = make(chan struct{})
 	)
@@ -132,21 +132,21 @@ func (s *Store) unlessOvertaken(ctx context.Context, r guard.Request, write func
 // the name is taken. Otherwise the write may only be slow, and undoing it would take several more that are as slow.
 // But if etcd commits a later write first, the earlier one is lost, at a silent node or with a leader. That later
 // write creates the lease for the next attempt.
-func (s *Store) overtake(ctx context.Context, r guard.Request) (*view, error) {
-	now, err := s.read(ctx, r.Name, false)
+func (s *Store) overtake(ctx context.Context, r guard.Request) (*snapshot, error) {
+	snap, err := s.read(ctx, r.Name, false)
 	if err != nil {
 		return nil, err
 	}
-	if _, taken := now.holder(); taken {
-		return &now, nil
+	if _, taken := snap.holder(); taken {
+		return &snap, nil
 	}
-	l, err := s.newLease(ctx, inSeconds(r.TTL))
+	el, err := s.newLease(ctx, inSeconds(r.TTL))
 	if err != nil {
 		return nil, err
 	}
-	s.spare(l)
-	if now, err = s.read(ctx, r.Name, false); err != nil { // Both writes may have been in one commit.
+	s.keepForReuse(el)
+	if snap, err = s.read(ctx, r.Name, false); err != nil { // Both writes may have been in one commit.
 		return nil, err
 	}
-	return &now, nil
+	return &snap, nil
 }

@@ -15,19 +15,19 @@ const maxFollowed = 16
 // succession follows the owners in front of a waiter by the deletions of their keys. The waiter
 // asks again only when the last of them has left, and would otherwise blame its whole wait on the first.
 type succession struct {
-	view    view
+	snap    snapshot
 	ahead   []entry
 	holders storekit.Holders
 }
 
 // succession follows the queue up to the key of a waiter's obstacle. It returns nil if that is the first
 // key, is too far back, or is none of the queue.
-func (v view) succession(obstacle string) *succession {
-	ahead := v.line[:1+slices.IndexFunc(v.line, func(e entry) bool { return e.key == obstacle })]
+func (snap snapshot) succession(obstacle string) *succession {
+	ahead := snap.queue[:1+slices.IndexFunc(snap.queue, func(e entry) bool { return e.key == obstacle })]
 	if len(ahead) < 2 || len(ahead) > maxFollowed {
 		return nil
 	}
-	return &succession{view: v, ahead: slices.Clone(ahead), holders: storekit.NewHolders()}
+	return &succession{snap: snap, ahead: slices.Clone(ahead), holders: storekit.NewHolders()}
 }
 
 // advance reports whether the obstacle has left. Otherwise it passes a new holder on.
@@ -41,7 +41,7 @@ func (s *succession) advance(deletions []*clientv3.Event) bool {
 		s.ahead = slices.DeleteFunc(s.ahead, func(e entry) bool { return e.key == key })
 	}
 	if s.ahead[0].key != first {
-		holder := s.view.state(s.ahead[0])
+		holder := s.snap.state(s.ahead[0])
 		holder.Age = 1         // The entry has the time at which it joined the queue.
 		if holder.Places > 0 { // Shared holders have no fencing token.
 			holder.Token = 0

@@ -135,7 +135,7 @@ func (s *Store) claimPage(ctx context.Context, keys int) ([]*mvccpb.KeyValue, sw
 	return page.GetKvs(), record, err
 }
 
-// get reads for a sweep. Unlike [Store.ask] it notes no refusal, so that a sweep changes the error of no call.
+// get reads for a sweep. Unlike [Store.runTxn] it notes no refusal, so that a sweep changes the error of no call.
 func (s *Store) get(ctx context.Context, op clientv3.Op) (*etcdserverpb.RangeResponse, *etcdserverpb.ResponseHeader, error) {
 	res, err := repeat(ctx, s, func(ctx context.Context) (*clientv3.TxnResponse, error) {
 		return s.readFresh(ctx, clientv3.OpTxn(nil, []clientv3.Op{op}, nil))
@@ -148,7 +148,7 @@ func (s *Store) get(ctx context.Context, op clientv3.Op) (*etcdserverpb.RangeRes
 
 // hasExpiry reports whether the key is of a kind whose lease is never renewed.
 func hasExpiry(key []byte) bool {
-	return strings.HasPrefix(string(key), savedPrefix) || string(key) == restKey(nameOf(key))
+	return strings.HasPrefix(string(key), savedPrefix) || string(key) == holdKey(nameOf(key))
 }
 
 // hasEnded reports whether a key with an expiry is over by the wall clock. That is false of what another program has written.
@@ -157,9 +157,9 @@ func hasEnded(kv *mvccpb.KeyValue) bool {
 		v, err := parseSaved(kv)
 		return err == nil && time.Now().After(v.LeaseEnds)
 	}
-	var r rest
-	err := json.Unmarshal(kv.GetValue(), &r)
-	return err == nil && time.Now().After(r.Until)
+	var h hold
+	err := json.Unmarshal(kv.GetValue(), &h)
+	return err == nil && time.Now().After(h.Until)
 }
 
 // revokeIfOverdue revokes the expiry of key if the wall clock and the timeline agree that it is over. The wall clock
@@ -183,5 +183,5 @@ func (s *Store) revokeIfOverdue(ctx context.Context, key string) error {
 	if isOverdue := s.sweeper.timeline.minAge(kv.GetModRevision()) >= length; !isOverdue { // The lease is older than the write.
 		return nil
 	}
-	return s.revoke(ctx, &lease{id: id})
+	return s.revokeLease(ctx, &etcdLease{id: id})
 }

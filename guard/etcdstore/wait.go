@@ -13,41 +13,41 @@ import (
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
-// claim is how long an owner may take to ask again once it was called. Then it is the next one's turn.
-const claim = time.Second
+// turnLimit is how long a waiter may take to ask again once it was notified. Then it is the next one's turn.
+const turnLimit = time.Second
 
 // pollEvery is how often a waiter asks if its watch fails, or the key in its way has no TTL.
 const pollEvery = 500 * time.Millisecond
 
-// obstacle returns what p has to watch in order to learn that it may hold the name.
-func (v view) obstacle(p *place) (key string, opts []clientv3.OpOption) {
-	ahead := v.line[:max(0, v.index(p))]
+// obstacle returns what a waiter has to watch in order to learn that it may hold the name.
+func (snap snapshot) obstacle(own *ownerKey) (key string, opts []clientv3.OpOption) {
+	ahead := snap.queue[:max(0, snap.index(own))]
 	for _, e := range slices.Backward(ahead) {
-		if !p.shared || e.Places == 0 {
-			return e.key, []clientv3.OpOption{clientv3.WithFilterPut()} // it is written when its owner gets the name
+		if !own.shared || e.Places == 0 {
+			return e.key, []clientv3.OpOption{clientv3.WithFilterPut()} // That key is written when its owner gets the name.
 		}
 	}
-	if len(ahead) == 0 || v.rests() {
-		return restKey(v.name), nil
+	if len(ahead) == 0 || snap.holdBlocksQueue() {
+		return holdKey(snap.name), nil
 	}
-	return under(v.name), []clientv3.OpOption{clientv3.WithPrefix(), clientv3.WithFilterPut()} // Any holder may free a permit.
+	return prefixOf(snap.name), []clientv3.OpOption{clientv3.WithPrefix(), clientv3.WithFilterPut()} // Any holder may free a permit.
 }
 
-// wait returns what is closed when the owner of p should ask again: when its obstacle has changed. The
+// wait returns a channel that is closed when the owner should ask again: when its obstacle has changed. The
 // second result is for [guard.HeldError.Holders].
-func (s *Store) wait(owner string, p *place, now view) (<-chan struct{}, <-chan guard.State) {
-	key, opts := now.obstacle(p)
+func (s *Store) wait(owner string, own *ownerKey, snap snapshot) (<-chan struct{}, <-chan guard.State) {
+	key, opts := snap.obstacle(own)
 	isChange := anyResponse
 	var holders <-chan guard.State
-	if ahead := now.succession(key); ahead != nil {
-		key, opts = under(now.name), []clientv3.OpOption{clientv3.WithPrefix(), clientv3.WithFilterPut()}
+	if ahead := snap.succession(key); ahead != nil {
+		key, opts = prefixOf(snap.name), []clientv3.OpOption{clientv3.WithPrefix(), clientv3.WithFilterPut()}
 		isChange, holders = ahead.advance, ahead.holders
 	}
-	opts = append(opts, clientv3.WithRev(now.revision+1))
-	ctx, asked := context.WithCancel(untraced.Background)
+	opts = append(opts, clientv3.WithRev(snap.revision+1))
+	ctx, stopWaiting := context.WithCancel(untraced.Background)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p.asked = asked
+	own.stopWaiting = stopWaiting
 	wake := make(chan struct{})
 	changed := make(chan struct{})
 	go func() {
@@ -59,42 +59,42 @@ func (s *Store) wait(owner string, p *place, now view) (<-chan struct{}, <-chan 
 			}
 		}
 	}()
-	holder, _ := now.holder()
-	go s.watch(ctx, owner, p, changed, time.After(cmp.Or(holder.RetryIn, pollEvery)), wake)
+	holder, _ := snap.holder()
+	go s.keepWaiterAlive(ctx, owner, own, changed, time.After(cmp.Or(holder.RetryIn, pollEvery)), wake)
 	return wake, holders
 }
 
-// watch keeps the lease of p until its owner has been called and has asked again, which ends ctx.
-func (s *Store) watch(ctx context.Context, owner string, p *place, changed <-chan struct{}, over <-chan time.Time, wake chan<- struct{}) {
-	for called := false; !called; {
+// keepWaiterAlive renews a waiter's etcd lease until it closes wake. It drops a waiter that does not then ask again, which ends ctx.
+func (s *Store) keepWaiterAlive(ctx context.Context, owner string, own *ownerKey, changed <-chan struct{}, retry <-chan time.Time, wake chan<- struct{}) {
+	for isDue := false; !isDue; {
 		select {
 		case <-changed:
-			called = true
-		case <-over:
-			called = true
-		case <-time.After(time.Duration(p.seconds) * time.Second / 4):
-			called = s.renew(ctx, p.lease) != nil
+			isDue = true
+		case <-retry:
+			isDue = true
+		case <-time.After(time.Duration(own.seconds) * time.Second / 4):
+			isDue = s.renewLease(ctx, own.etcdLease) != nil
 		}
 	}
 	close(wake)
 	select {
 	case <-ctx.Done():
-	case <-time.After(claim):
-		s.drop(ctx, owner, p)
+	case <-time.After(turnLimit):
+		s.dropIdleWaiter(ctx, owner, own)
 	}
 }
 
-// drop ends the place of an owner that was called and did not ask.
-func (s *Store) drop(ctx context.Context, owner string, p *place) {
+// dropIdleWaiter deletes the key of a waiter that was notified and did not ask again.
+func (s *Store) dropIdleWaiter(ctx context.Context, owner string, own *ownerKey) {
 	s.mu.Lock()
-	if ctx.Err() != nil { // it asks just now
+	if ctx.Err() != nil { // The waiter has just asked again.
 		s.mu.Unlock()
 		return
 	}
-	delete(s.places, owner)
+	delete(s.ownerKeys, owner)
 	s.mu.Unlock()
-	defer p.asked() // ends the watch
+	defer own.stopWaiting() // This ends the watch.
 	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
-	_ = s.end(ctx, p) // else its lease runs out
+	_ = s.deleteKeyAndRevoke(ctx, own) // After a failure the key expires.
 }

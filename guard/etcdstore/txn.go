@@ -20,34 +20,34 @@ const epochKey = root + "epoch"
 
 // answer is what etcd says to a transaction.
 type answer struct {
-	*etcdserverpb.RangeResponse // what was looked for
+	*etcdserverpb.RangeResponse // It is the result of the read.
 
-	done     bool
-	revision int64  // the number of writes to all of etcd
-	term     uint64 // changes with etcd's leader
-	epoch    int64  // the token of revision 0
+	succeeded bool
+	revision  int64  // the number of writes to all of etcd
+	term      uint64 // changes with etcd's leader
+	epoch     int64  // the token of revision 0
 }
 
-// token gives each revision a block: a later grant has a later revision.
+// token returns the first token of the block that belongs to a revision.
 func (a answer) token(revision int64) fence.Token {
 	return fence.Token(a.epoch + revision*guard.TokensPerGrant)
 }
 
-// ask makes the changes if all of when is true, and looks then. It is one transaction.
-func (s *Store) ask(ctx context.Context, when []clientv3.Cmp, look clientv3.Op, changes ...clientv3.Op) (answer, error) {
-	right := s.rightFor(look, len(changes) > 0)
+// runTxn makes the changes if all of when is true, and then runs read and gets the epoch. It is one transaction.
+func (s *Store) runTxn(ctx context.Context, when []clientv3.Cmp, read clientv3.Op, changes ...clientv3.Op) (answer, error) {
+	right := s.rightFor(read, len(changes) > 0)
 	if ctx.Err() != nil {
 		return answer{}, s.explain(ctx, right, ctx.Err())
 	}
-	always := []clientv3.Op{look, clientv3.OpGet(epochKey)}
+	always := []clientv3.Op{read, clientv3.OpGet(epochKey)}
 	txn := clientv3.OpTxn(when, append(changes, always...), always)
 	var res *clientv3.TxnResponse
 	var err error
 	switch {
 	case len(changes) == 0:
 		res, err = repeat(ctx, s, func(ctx context.Context) (*clientv3.TxnResponse, error) { return s.readFresh(ctx, txn) })
-	case batchable(look, changes):
-		res, err = s.commitIn(ctx, &s.puts, string(look.KeyBytes()), txn)
+	case batchable(read, changes):
+		res, err = s.commitIn(ctx, &s.puts, string(read.KeyBytes()), txn)
 	default:
 		res, err = s.commit(ctx, txn)
 	}
@@ -56,10 +56,10 @@ func (s *Store) ask(ctx context.Context, when []clientv3.Cmp, look clientv3.Op, 
 	}
 	s.accepted(right)
 	found := res.Responses[len(res.Responses)-2:]
-	a := answer{RangeResponse: found[0].GetResponseRange(), done: res.Succeeded, revision: res.Header.GetRevision(), term: res.Header.GetRaftTerm()}
+	a := answer{RangeResponse: found[0].GetResponseRange(), succeeded: res.Succeeded, revision: res.Header.GetRevision(), term: res.Header.GetRaftTerm()}
 	epoch := found[1].GetResponseRange().GetKvs()
 	if len(epoch) == 0 {
-		if epoch, err = s.begin(ctx, a.revision); err != nil {
+		if epoch, err = s.createEpoch(ctx, a.revision); err != nil {
 			return answer{}, s.explain(ctx, &s.locks.write, err)
 		}
 	}
@@ -69,9 +69,9 @@ func (s *Store) ask(ctx context.Context, when []clientv3.Cmp, look clientv3.Op, 
 	return a, nil
 }
 
-// begin makes the token of this revision the time in µs, unless tokens have a start. So storage that has
+// createEpoch makes the token of this revision the time in µs, unless the epoch exists. So storage that has
 // seen the tokens of another store, or of a cluster that lost its data, accepts the new ones.
-func (s *Store) begin(ctx context.Context, revision int64) ([]*mvccpb.KeyValue, error) {
+func (s *Store) createEpoch(ctx context.Context, revision int64) ([]*mvccpb.KeyValue, error) {
 	epoch := strconv.FormatInt(time.Now().UnixMicro()-revision*guard.TokensPerGrant, 10)
 	get := clientv3.OpGet(epochKey)
 	missing := []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(epochKey), "=", 0)}
