@@ -28,6 +28,7 @@ type ownerKey struct {
 	// Store.mu protects these.
 	stopWaiting          context.CancelFunc // It ends the watch and the renewals of a waiter.
 	hasUnansweredRequest bool               // Such a request may still arrive.
+	isLeaseFreed         bool               // The etcd lease may serve another owner by now.
 }
 
 // waiterSeconds is the length of a waiter's etcd lease. A waiter that dies delays the next ones for that long,
@@ -73,8 +74,7 @@ func (s *Store) createKeyWith(ctx context.Context, r guard.Request, el *etcdLeas
 	case err != nil:
 		s.noteUnanswered(own)
 	case !created:
-		s.forgetOwner(r.Owner)
-		s.keepForReuse(el)
+		s.freeLease(ctx, r.Owner, own, true)
 		own = nil
 	}
 	return own, snap, err
@@ -140,7 +140,7 @@ func (s *Store) noteUnanswered(own *ownerKey) {
 }
 
 // removeOwner deletes the owner's key and runs ops, if the owner still has its key or a reservation, and reports whether it had.
-// It then forgets the owner, and either keeps its etcd leases for reuse or revokes them.
+// Unless it fails, it then forgets the owner and frees its etcd leases.
 func (s *Store) removeOwner(ctx context.Context, owner string, own *ownerKey, ops ...clientv3.Op) (snap snapshot, existed bool, err error) {
 	snap, existed, err = s.deleteKey(ctx, own, ops)
 	hadKey, g := existed, own.grant.Load()
@@ -151,21 +151,33 @@ func (s *Store) removeOwner(ctx context.Context, owner string, own *ownerKey, op
 		s.noteUnanswered(own)
 		return snap, false, err
 	}
-	s.mu.Lock()
-	delete(s.ownerKeys, owner)
-	isReusable := hadKey && !own.hasUnansweredRequest
-	s.mu.Unlock()
+	s.freeLease(ctx, owner, own, hadKey)
 	if g != nil {
 		s.revokeLeftovers(ctx, g, snap)
 	}
-	if !isReusable {
-		_ = s.revokeLease(ctx, own.etcdLease) // After a failure it expires.
-		return snap, existed, nil
+	return snap, existed, nil
+}
+
+// freeLease forgets an owner that has no key, and either keeps its etcd leases for reuse or revokes the current one. isIntact
+// means that the owner has deleted the key itself or never created it, so the etcd lease has not expired.
+func (s *Store) freeLease(ctx context.Context, owner string, own *ownerKey, isIntact bool) {
+	s.mu.Lock()
+	delete(s.ownerKeys, owner)
+	wasFreed := own.isLeaseFreed
+	own.isLeaseFreed = true
+	mayGetRequest := own.hasUnansweredRequest || s.abandoned.Has(owner)
+	s.mu.Unlock()
+	if wasFreed {
+		return
 	}
-	if s.keepForReuse(own.etcdLease); own.originalLease != nil {
+	if mayGetRequest || !isIntact {
+		_ = s.revokeLease(ctx, own.etcdLease) // After a failure it expires.
+		return
+	}
+	s.keepForReuse(own.etcdLease)
+	if own.originalLease != nil {
 		s.keepForReuse(own.originalLease)
 	}
-	return snap, existed, nil
 }
 
 // deleteHoldOps returns the operations that delete the owner's reservation. A shared holder has none, and must
@@ -187,7 +199,6 @@ func (s *Store) abandonOwner(ctx context.Context, owner string) error {
 		return nil
 	}
 	if own.grant.Load() != nil { // It may have a reservation.
-		s.noteUnanswered(own)
 		_, _, err := s.removeOwner(ctx, owner, own, own.deleteHoldOps()...)
 		return err
 	}
