@@ -23,8 +23,7 @@ const (
 )
 
 // batcher sends concurrent writes for different names as nested transactions of one request, since
-// most of a small write's cost is per request. A batch never has a name twice: etcd evaluates all
-// conditions before the first change, and gives all changes the same revision.
+// most of a small write's cost is per request.
 type batcher struct {
 	mu       sync.Mutex
 	inFlight int
@@ -80,6 +79,8 @@ func (w *batcher) commit(ctx context.Context, kv clientv3.KV, name string, txn c
 func (w *batcher) join(ctx context.Context, kv clientv3.KV, name string, txn clientv3.Op) (*batch, int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	// Exclusion: a batch never has a name twice. etcd evaluates all conditions before the first change, and gives all
+	// changes the same revision, so neither key would be the oldest.
 	if w.open == nil && w.inFlight < maxUnbatched || w.open != nil && slices.Contains(w.open.names, name) {
 		w.inFlight++
 		return nil, 0

@@ -5,6 +5,7 @@
 // A holder that dies blocks its name for that long even if its TTL is shorter.
 //
 // The manual covers [operation], including compaction and backups, and the [guarantees] under failures.
+// [The page on the protocol] has the keys, and explains why holders exclude each other and tokens rise.
 //
 // # Saved values
 //
@@ -77,5 +78,6 @@
 //   - A request above the server's limits and a closed client are always permanent.
 //
 // [operation]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/etcd.md
+// [The page on the protocol]: https://github.com/holdfast-go/holdfast/blob/main/guard/etcdstore/protocol.md
 // [guarantees]: https://github.com/holdfast-go/holdfast/blob/main/docs/guarantees.md
 package etcdstore

@@ -126,7 +126,8 @@ func (s *Store) decide(ctx context.Context, r guard.Request, own *ownerKey, snap
 		if !snap.hold.Reserved || !own.shared && snap.hold.Token == snap.queue[0].token {
 			return s.completeGrant(ctx, r, own, snap, sent)
 		}
-		// While an earlier holder's expired reservation exists, its delayed requests can still renew or save.
+		// Exclusion: while an earlier holder's expired reservation exists, its late requests can still extend it or save.
+		// The deletion fails if such an extension comes first.
 		snap, _, err := s.changeAsOwner(ctx, own, []clientv3.Cmp{snap.sameHold()}, clientv3.OpDelete(holdKey(r.Name)))
 		if err != nil {
 			return guard.Lease{}, err
@@ -149,6 +150,7 @@ func (s *Store) decide(ctx context.Context, r guard.Request, own *ownerKey, snap
 // completeGrant returns the lease of an owner that snap shows as a holder.
 func (s *Store) completeGrant(ctx context.Context, r guard.Request, own *ownerKey, snap snapshot, sent time.Time) (guard.Lease, error) {
 	var err error
+	// Exclusion: the key must outlast the lease, which the etcd lease of a waiter may not.
 	if own.seconds < inSeconds(r.TTL) {
 		epoch := snap.epoch
 		if g := own.grant.Load(); g != nil {
@@ -161,6 +163,7 @@ func (s *Store) completeGrant(ctx context.Context, r guard.Request, own *ownerKe
 	if snap, err = s.settleToken(ctx, r, own, snap); err != nil {
 		return guard.Lease{}, err
 	}
+	// Exclusion: the last renewal counts only if the leader has not changed since.
 	for isDue := s.needsRenewal(own.etcdLease, r.TTL); isDue || !s.confirmsRenewal(snap, own.etcdLease); isDue = false {
 		if snap, _, err = s.renewKey(ctx, guard.Lease{Request: r}, own); err != nil {
 			return guard.Lease{}, err
@@ -168,7 +171,8 @@ func (s *Store) completeGrant(ctx context.Context, r guard.Request, own *ownerKe
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !snap.isHolder(own) || s.abandoned.Has(r.Owner) { // The key has expired meanwhile, or the owner was abandoned.
+	// Exclusion: every grant passes this check. The key may have expired meanwhile, and an abandonment may be revoking it.
+	if !snap.isHolder(own) || s.abandoned.Has(r.Owner) {
 		return guard.Lease{}, lost(guard.Lease{Request: r}, guard.LostGone)
 	}
 	g := &grant{entry: snap.queue[snap.index(own)], name: r.Name}
@@ -180,6 +184,7 @@ func (s *Store) completeGrant(ctx context.Context, r guard.Request, own *ownerKe
 		g.outdated.Store(true)
 	}
 	own.grant.CompareAndSwap(nil, g)
+	// Exclusion: the lease counts from the last renewal of the etcd lease, which may precede this request.
 	return guard.Lease{
 		Request: r, Token: own.grant.Load().token, Since: sent, Until: guard.Until(own.renewed, r.TTL), Waiters: len(snap.queue) > snap.admitted,
 	}, nil

@@ -21,11 +21,13 @@ func (s *Store) settleToken(ctx context.Context, r guard.Request, own *ownerKey,
 		switch needed := int64(r.Floor) - e.createRevision*guard.TokensPerGrant; {
 		case needed > snap.epoch: // Catching up with the clock spares other names a refusal by their fences.
 			e.Epoch = max(needed, time.Now().UnixMicro()-snap.revision*guard.TokensPerGrant)
+		// Token order: an earlier holder may have raised the epoch since this key was written.
 		case e.Epoch != 0 && e.Epoch != snap.epoch:
 			e.Epoch = snap.epoch
 		default:
 			return snap, nil
 		}
+		// Token order: the epoch never falls, since this replaces only the one that was read.
 		when := []clientv3.Cmp{e.unchanged(), clientv3.Compare(clientv3.Value(epochKey), "=", strconv.FormatInt(snap.epoch, 10))}
 		var err error
 		if snap, _, err = s.changeAndRead(ctx, own.name, when, own.write(e), clientv3.OpPut(epochKey, strconv.FormatInt(e.Epoch, 10))); err != nil {

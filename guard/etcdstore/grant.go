@@ -40,13 +40,17 @@ func (s *Store) grantOf(l guard.Lease) (*ownerKey, *grant) {
 	return nil, nil
 }
 
-// hasKey is true while the owner's key exists. A later owner may use a key of the same name.
+// hasKey is true while the owner's key exists.
+//
+// Exclusion: a later owner may have a key of the same name, but not with the same create revision.
 func (g *grant) hasKey() []clientv3.Cmp {
 	return []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(g.key), "=", g.createRevision)}
 }
 
 // hasReservation is true while the hold key is g's reservation. etcd compares values bytewise, so two
 // comparisons test for a prefix.
+//
+// Exclusion: the token tells g's reservation from that of a later holder.
 func (g *grant) hasReservation() []clientv3.Cmp {
 	prefix := fmt.Sprintf(`{"Reserved":true,"Token":%s,`, encode(g.token))
 	return []clientv3.Cmp{

@@ -94,6 +94,7 @@ func (s *Store) Break(ctx context.Context, name string, token fence.Token) error
 	if !taken || holder.Places > 0 || token < holder.Token || token >= holder.Token+guard.TokensPerGrant {
 		return lost(guard.Lease{Name: name, Token: token}, guard.LostGone)
 	}
+	// Exclusion: only the grant that the operator has seen is ended, and no later one.
 	key, same := holdKey(name), snap.sameHold()
 	if len(snap.queue) > 0 && snap.queue[0].token == holder.Token {
 		key = snap.queue[0].key

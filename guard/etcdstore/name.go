@@ -16,8 +16,8 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 )
 
-// All keys of a name begin with holdfast/{NAME}/. The hold key ends in "rest". Each other key belongs to an owner, and
-// the owner of the oldest one holds the name. Shared holders are described in shared.go.
+// All keys of a name begin with holdfast/{NAME}/. The hold key ends in "rest", and each other key belongs to an owner.
+// protocol.md follows a lock through them.
 const (
 	root        = "holdfast/"
 	namesPrefix = root + "{"
@@ -99,6 +99,7 @@ func (a answer) snapshot(name string, keys []*mvccpb.KeyValue) snapshot {
 		}
 		e := entry{key: string(kv.GetKey()), createRevision: kv.GetCreateRevision(), modRevision: kv.GetModRevision(), leaseID: clientv3.LeaseID(kv.GetLease())}
 		_ = json.Unmarshal(kv.GetValue(), &e)
+		// Token order: a later holder has a higher create revision, and an epoch that is no lower.
 		e.token = fence.Token(cmp.Or(e.Epoch, a.epoch) + e.createRevision*guard.TokensPerGrant)
 		snap.queue = append(snap.queue, e)
 	}
@@ -125,6 +126,9 @@ func (snap snapshot) index(own *ownerKey) int {
 
 func (snap snapshot) has(own *ownerKey) bool { return snap.index(own) >= 0 }
 
+// isHolder reports whether the owner may hold the name. A cool-down does not end a permit that was granted before it.
+//
+// Exclusion: only an admitted key holds the name, and not during the reservation or the cool-down of another owner.
 func (snap snapshot) isHolder(own *ownerKey) bool {
 	i := snap.index(own)
 	return i >= 0 && i < snap.admitted && (!snap.holdBlocksQueue() || own.hasPermit())
@@ -196,7 +200,7 @@ func isFree(name string) clientv3.Cmp {
 	return clientv3.Compare(clientv3.CreateRevision(prefixOf(name)), "=", 0).WithPrefix()
 }
 
-// exists is true while the owner has its key.
+// exists is true while the owner has its key. Without a grant it knows the key only by its name.
 func (own *ownerKey) exists() []clientv3.Cmp {
 	if g := own.grant.Load(); g != nil {
 		return g.hasKey()

@@ -112,6 +112,7 @@ func (s *Store) moveToLongerLease(ctx context.Context, r guard.Request, own *own
 	if allWereAnswered {
 		longer.originalLease = own.etcdLease
 	}
+	// Exclusion: a late move neither recreates the key, nor takes it from the etcd lease of a later move.
 	same := clientv3.Compare(clientv3.LeaseValue(own.key), "=", own.id)
 	snap, moved, err := s.changeAsOwner(ctx, own, []clientv3.Cmp{same}, longer.put(r, epoch))
 	if err != nil {
@@ -167,9 +168,11 @@ func (s *Store) freeLease(ctx context.Context, owner string, own *ownerKey, isIn
 	own.isLeaseFreed = true
 	mayGetRequest := own.hasUnansweredRequest || s.abandoned.Has(owner)
 	s.mu.Unlock()
+	// Exclusion: an overlapping call may have passed the etcd lease on, and revoking it would delete the next owner's key.
 	if wasFreed {
 		return
 	}
+	// Exclusion: a late deletion or revocation would hit the next owner of the etcd lease.
 	if mayGetRequest || !isIntact {
 		_ = s.revokeLease(ctx, own.etcdLease) // After a failure it expires.
 		return

@@ -30,6 +30,7 @@ func (s *Store) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
 		if err != nil {
 			return guard.Lease{}, err
 		}
+		// Exclusion: a new leader may have missed the renewal of the key, which is then repeated.
 		done := !hasKey || s.confirmsRenewal(snap, own.etcdLease)
 		if done && (!hasKey || inSeconds(l.TTL) > own.seconds) {
 			if done, err = s.reserve(ctx, l, own, snap, hasKey, sent.Add(l.TTL)); err != nil {
@@ -60,6 +61,7 @@ func (s *Store) renewGrant(ctx context.Context, l guard.Lease, own *ownerKey, g 
 	if err != nil {
 		return snapshot{}, false, err
 	}
+	// Exclusion: an expired lease is never revived, since another holder may have come and gone.
 	if !hasKey && !snap.reservedBy(g) {
 		return snapshot{}, false, lost(l, reason)
 	}
@@ -79,6 +81,7 @@ func (s *Store) reserve(ctx context.Context, l guard.Lease, own *ownerKey, snap 
 	if err != nil {
 		return false, err
 	}
+	// Exclusion: a late copy neither shortens a newer reservation, nor makes one after a successor has got the name.
 	when := []clientv3.Cmp{snap.sameHold()}
 	if hasKey {
 		when = append(when, g.hasKey()...)

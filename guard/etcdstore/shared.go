@@ -11,9 +11,8 @@ import (
 
 // admitted returns how many entries at the front of a queue may hold the name together.
 //
-// A shared owner is admitted if all before it are shared and admitted, and are fewer than its permits.
-// Keys only join at the end, so an owner stays admitted. An exclusive owner of any release waits until
-// its key is the oldest, and therefore needs to know nothing about permits.
+// Exclusion: an exclusive owner is admitted only if its key is the oldest. A shared owner is admitted if all before it
+// are shared and admitted, and are fewer than its permits. Keys only join at the end, so an owner stays admitted.
 func admitted(queue []entry) int {
 	for i, e := range queue {
 		if i >= e.Places {
@@ -67,7 +66,8 @@ func (s *Store) takePermit(ctx context.Context, r guard.Request, own *ownerKey, 
 
 // renewPermit is Renew for a shared holder.
 func (s *Store) renewPermit(ctx context.Context, l guard.Lease, own *ownerKey, g *grant) (guard.Lease, error) {
-	if own.replacedLease != nil { // A delayed write must not move the key back to the shorter lease.
+	// Exclusion: a late write must not move the key back to the shorter etcd lease.
+	if own.replacedLease != nil {
 		if err := s.revokeLease(ctx, own.replacedLease); err != nil {
 			return guard.Lease{}, err
 		}
@@ -84,7 +84,7 @@ func (s *Store) renewPermit(ctx context.Context, l guard.Lease, own *ownerKey, g
 				return guard.Lease{}, err
 			}
 			return s.Renew(ctx, l)
-		case s.confirmsRenewal(snap, own.etcdLease):
+		case s.confirmsRenewal(snap, own.etcdLease): // Exclusion: a new leader may have missed the renewal.
 			l.Since, l.Until = sent, guard.Until(sent, l.TTL)
 			return l, nil
 		}

@@ -69,8 +69,10 @@ func (s *Store) runTxn(ctx context.Context, when []clientv3.Cmp, read clientv3.O
 	return a, nil
 }
 
-// createEpoch makes the token of this revision the time in µs, unless the epoch exists. So storage that has
-// seen the tokens of another store, or of a cluster that lost its data, accepts the new ones.
+// createEpoch creates the epoch unless it exists, and returns its key.
+//
+// Token order: the token of this revision becomes the time in µs. So storage that has seen the tokens of another store,
+// or of a cluster that lost its data, accepts the new ones.
 func (s *Store) createEpoch(ctx context.Context, revision int64) ([]*mvccpb.KeyValue, error) {
 	epoch := strconv.FormatInt(time.Now().UnixMicro()-revision*guard.TokensPerGrant, 10)
 	get := clientv3.OpGet(epochKey)

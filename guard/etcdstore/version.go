@@ -74,6 +74,7 @@ func (s *Store) refuseOldServer(ctx context.Context) error {
 	switch {
 	case err != nil && !hidesVersion(err):
 		return s.explain(ctx, &s.locks.read, fmt.Errorf("etcdstore: asking for the server's version: %w", err))
+	// Exclusion: such a server can delete a holder's key before its lease has ended.
 	case earlyExpiry.affects(member.GetVersion()):
 		return fmt.Errorf("%w: a lock could have two holders; %s", guard.ErrUnsupported, earlyExpiry.advice(member.GetVersion()))
 	}
