@@ -152,10 +152,10 @@ func (s *Store) removeOwner(ctx context.Context, owner string, own *ownerKey, op
 		s.noteUnanswered(own)
 		return snap, false, err
 	}
-	s.freeLease(ctx, owner, own, hadKey)
-	if g != nil {
+	if g != nil { // These etcd leases can last for a year, so they go first in case ctx ends.
 		s.revokeLeftovers(ctx, g, snap)
 	}
+	s.freeLease(ctx, owner, own, hadKey)
 	return snap, existed, nil
 }
 

@@ -243,3 +243,28 @@ func TestRepeatedWritesLeakNoLeases(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, "11", v.Value)
 }
+
+// The owner's etcd lease soon expires by itself, whereas no sweep would find that of the reservation.
+func TestAReleaseWithTimeForOneRevocationRevokesTheLongLease(t *testing.T) {
+	t.Parallel()
+	nodes := etcdtest.Start(t, 1)
+	c := etcdtest.Client(t, nodes...)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	revocations := 0
+	s := etcdstore.New(quietClient(t, nodes, "", intercept(func(_ context.Context, method string) error {
+		if method == "LeaseRevoke" {
+			revocations++
+		}
+		if revocations > 1 {
+			cancel()
+		}
+		return nil
+	})...))
+	l := reserve(t, s)
+	expireKey(t, c)
+	require.NoError(t, s.Release(ctx, l))
+	left, err := c.Leases(t.Context())
+	require.NoError(t, err)
+	assert.Empty(t, left.Leases)
+}
