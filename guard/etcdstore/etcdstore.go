@@ -186,7 +186,8 @@ func (s *Store) completeGrant(ctx context.Context, r guard.Request, own *ownerKe
 	own.grant.CompareAndSwap(nil, g)
 	// Exclusion: the lease counts from the last renewal of the etcd lease, which may precede this request.
 	return guard.Lease{
-		Request: r, Token: own.grant.Load().token, Since: sent, Until: guard.Until(own.renewed, r.TTL), Waiters: len(snap.queue) > snap.admitted,
+		Request: r, Token: own.grant.Load().token, Since: sent, Until: guard.Until(own.lastRenewal(), r.TTL),
+		Waiters: len(snap.queue) > snap.admitted,
 	}, nil
 }
 

@@ -20,8 +20,15 @@ type etcdLease struct {
 	seconds int64
 
 	// These describe the last renewal that was answered, or the creation of the lease. Store.mu protects them.
-	renewed time.Time // The request was sent then.
-	term    uint64    // The answer had this Raft term.
+	renewed       time.Time // The request was sent then.
+	renewedByWall time.Time // It is the same time without the monotonic clock, which stands still while the machine sleeps.
+	term          uint64    // The answer had this Raft term.
+}
+
+// lastRenewal returns el.renewed, less the time for which the machine has slept since. Store.mu is held.
+func (el *etcdLease) lastRenewal() time.Time {
+	now := time.Now()
+	return now.Add(-max(now.Sub(el.renewed), now.Sub(el.renewedByWall)))
 }
 
 // takeLease returns an idle or a new etcd lease. It has no key, and at least three quarters of its time are left.
@@ -53,7 +60,7 @@ func (s *Store) newLease(ctx context.Context, seconds int64) (*etcdLease, error)
 	if err != nil {
 		return nil, s.explain(ctx, &s.locks.write, err)
 	}
-	return &etcdLease{granted.ID, seconds, sent, granted.GetRaftTerm()}, nil
+	return &etcdLease{id: granted.ID, seconds: seconds, renewed: sent, renewedByWall: sent.Round(0), term: granted.GetRaftTerm()}, nil
 }
 
 func (s *Store) grantLease(ctx context.Context, seconds int64) (_ *clientv3.LeaseGrantResponse, err error) {
@@ -82,7 +89,7 @@ func inSeconds(d time.Duration) int64 { return int64((d + time.Second - 1) / tim
 func (s *Store) needsRenewal(el *etcdLease, ttl time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	age := time.Now().Round(0).Sub(el.renewed.Round(0)) // by the wall clock: Go's stands still while the machine sleeps
+	age := time.Since(el.renewedByWall)
 	return age < 0 || age >= ttl/4
 }
 
@@ -107,7 +114,7 @@ func (s *Store) renewLease(ctx context.Context, el *etcdLease) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	el.renewed, el.term = sent, res.GetHeader().GetRaftTerm()
+	el.renewed, el.renewedByWall, el.term = sent, sent.Round(0), res.GetHeader().GetRaftTerm()
 	return nil
 }
 

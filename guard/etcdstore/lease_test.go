@@ -103,3 +103,19 @@ func TestARenewalThatTheNewLeaderHasMissedIsRepeated(t *testing.T) {
 		})
 	}
 }
+
+// The Guard deducts only a sleep after its request. One before it was lost, so the key expired before the holder's lease.
+func TestAGrantDeductsTheTimeForWhichItsIdleEtcdLeaseHasSlept(t *testing.T) {
+	t.Parallel()
+	nodes := etcdtest.Start(t, 1)
+	for _, sleep := range []time.Duration{0, 10 * time.Minute} { // After a quarter of the TTL, the store would renew.
+		t.Run(sleep.String(), func(t *testing.T) {
+			s, r, next := newStore(t, nodes), request(t.Name()), request(t.Name())
+			r.TTL, next.TTL = time.Hour, time.Hour
+			first := acquire(t, s, r)
+			require.NoError(t, s.Release(t.Context(), first))
+			s.Suspend(sleep)
+			assert.WithinDuration(t, first.Until.Add(-sleep), acquire(t, s, next).Until, time.Second)
+		})
+	}
+}
