@@ -47,15 +47,16 @@ func pause(t *testing.T, call func(context.Context), methods ...string) (finish 
 	}
 }
 
+func pauseAbandonment(t *testing.T, s guard.Store, r guard.Request) (finish func()) {
+	t.Helper()
+	return pause(t, func(ctx context.Context) { assert.NoError(t, s.Release(ctx, guard.Lease{Request: r})) }, "LeaseRevoke")
+}
+
 // One call kept the owner's etcd lease for reuse while the other revoked it, which deleted the key of the next owner.
 func TestOverlappingCallsOfAnOwnerLeaveTheNextOwnerAlone(t *testing.T) {
 	t.Parallel()
 	nodes := etcdtest.Start(t, 1)
 	other := newStore(t, nodes)
-	pauseAbandonment := func(t *testing.T, s guard.Store, r guard.Request) func() {
-		t.Helper()
-		return pause(t, func(ctx context.Context) { assert.NoError(t, s.Release(ctx, guard.Lease{Request: r})) }, "LeaseRevoke")
-	}
 	for name, overlap := range map[string]func(*testing.T, *etcdstore.Store, guard.Request) (finishLateCall func()){
 		"two releases": func(t *testing.T, s *etcdstore.Store, r guard.Request) func() {
 			l := acquire(t, s, r)

@@ -198,6 +198,14 @@ func TestDelayedWritesChangeNothing(t *testing.T) {
 		reserve(t, s)
 		assert.False(t, deliver())
 	})
+	t.Run("after the next owner has made a reservation", func(t *testing.T) {
+		l := reserve(t, s)
+		expireKey(t, c)
+		deliver := delaySave(t, l)
+		require.NoError(t, s.Release(t.Context(), l))
+		reserve(t, s)
+		assert.False(t, deliver())
+	})
 	t.Run("after a longer renewal", func(t *testing.T) {
 		l := reserve(t, s)
 		renew := func() error { l.TTL += time.Hour; _, err := s.Renew(t.Context(), l); return err }
