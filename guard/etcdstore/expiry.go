@@ -15,6 +15,8 @@ type expiry struct {
 }
 
 // expiryFor returns an expiry that lasts for d and not much longer. It is old if that fits.
+//
+// Exclusion: an expiry that ended sooner would delete a reservation that still runs.
 func (s *Store) expiryFor(ctx context.Context, old expiry, d time.Duration) (expiry, error) {
 	if left := time.Until(old.ends); old.id != 0 && left >= d && left <= d+d/8+3*time.Second {
 		return old, nil

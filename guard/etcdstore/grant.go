@@ -42,7 +42,7 @@ func (s *Store) grantOf(l guard.Lease) (*ownerKey, *grant) {
 
 // hasKey is true while the owner's key exists.
 //
-// Exclusion: a later owner may have a key of the same name, but not with the same create revision.
+// Exclusion: a later owner may get the very same key, but not with the same create revision.
 func (g *grant) hasKey() []clientv3.Cmp {
 	return []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(g.key), "=", g.createRevision)}
 }

@@ -44,7 +44,7 @@ type entry struct {
 	// The value of the key, in JSON.
 	Label, Trace string
 	TTL          time.Duration // It is the TTL of the grant.
-	KeyTTL       time.Duration `json:",omitempty"` // It overrides TTL, which a replica of ae8f80cb raises for a reservation.
+	KeyTTL       time.Duration `json:",omitempty"` // It overrides TTL, which release ae8f80cb raises for a reservation.
 	Since        int64         // It is the time of the grant in µs since 1970, by the holder's clock.
 	Places       int           `json:",omitempty"` // It is the number of permits, or 0 for an exclusive lock.
 	Epoch        int64         `json:",omitempty"` // It fixes a holder's token. Without it the current epoch applies.
@@ -97,7 +97,10 @@ func (a answer) snapshot(name string, keys []*mvccpb.KeyValue) snapshot {
 			_ = json.Unmarshal(kv.GetValue(), &snap.hold) // Another program's value blocks nobody.
 			continue
 		}
-		e := entry{key: string(kv.GetKey()), createRevision: kv.GetCreateRevision(), modRevision: kv.GetModRevision(), leaseID: clientv3.LeaseID(kv.GetLease())}
+		e := entry{
+			key: string(kv.GetKey()), leaseID: clientv3.LeaseID(kv.GetLease()),
+			createRevision: kv.GetCreateRevision(), modRevision: kv.GetModRevision(),
+		}
 		_ = json.Unmarshal(kv.GetValue(), &e)
 		// Token order: a later holder has a higher create revision, and an epoch that is no lower.
 		e.token = fence.Token(cmp.Or(e.Epoch, a.epoch) + e.createRevision*guard.TokensPerGrant)

@@ -61,7 +61,8 @@ func (s *Store) createKey(ctx context.Context, r guard.Request, seconds, epoch i
 
 // createKeyWith is createKey with an etcd lease from [Store.takeLease].
 func (s *Store) createKeyWith(ctx context.Context, r guard.Request, el *etcdLease, epoch int64, when ...clientv3.Cmp) (*ownerKey, snapshot, error) {
-	own := &ownerKey{etcdLease: el, name: r.Name, shared: r.Places > 0, key: prefixOf(r.Name) + strconv.FormatInt(int64(el.id), 16), stopWaiting: func() {}}
+	key := prefixOf(r.Name) + strconv.FormatInt(int64(el.id), 16)
+	own := &ownerKey{etcdLease: el, name: r.Name, shared: r.Places > 0, key: key, stopWaiting: func() {}}
 	if !s.rememberOwner(r.Owner, own) {
 		s.keepForReuse(el)
 		return nil, snapshot{}, lost(guard.Lease{Request: r}, guard.LostGone)

@@ -33,6 +33,7 @@ func (s *Store) read(ctx context.Context, name string, shared bool) (snapshot, e
 	case <-ctx.Done():
 		return snapshot{}, s.explain(ctx, &s.locks.read, ctx.Err())
 	}
+	// Exclusion: a read that began before this call could show an earlier owner of the same key as a holder.
 	if r.number <= tooOld {
 		number := r.started.Add(1)
 		snap, _, err := s.changeAndRead(ctx, name, nil)
@@ -83,6 +84,8 @@ func (s *Store) changeAsOwner(ctx context.Context, own *ownerKey, when []clientv
 
 // deleteKey deletes the owner's key and makes the changes, if the key exists. A shared owner then sees only the
 // hold key.
+//
+// Exclusion: the changes depend on the owner's key, so a former holder's release touches nothing of its successor.
 func (s *Store) deleteKey(ctx context.Context, own *ownerKey, changes []clientv3.Op) (snapshot, bool, error) {
 	onlyDeletes := len(changes) == 1 && changes[0].IsDelete()
 	changes = append(changes, clientv3.OpDelete(own.key))

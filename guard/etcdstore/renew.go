@@ -32,6 +32,7 @@ func (s *Store) Renew(ctx context.Context, l guard.Lease) (guard.Lease, error) {
 		}
 		// Exclusion: a new leader may have missed the renewal of the key, which is then repeated.
 		done := !hasKey || s.confirmsRenewal(snap, own.etcdLease)
+		// Exclusion: a reservation must cover the time that the key does not.
 		if done && (!hasKey || inSeconds(l.TTL) > own.seconds) {
 			if done, err = s.reserve(ctx, l, own, snap, hasKey, sent.Add(l.TTL)); err != nil {
 				return guard.Lease{}, err
@@ -52,7 +53,7 @@ func (s *Store) renewGrant(ctx context.Context, l guard.Lease, own *ownerKey, g 
 	if g.outdated.Load() {
 		changes = append(changes, own.write(g.entry))
 	}
-	reason := guard.LostForced // Nobody else deletes the key of a lease that lives.
+	reason := guard.LostForced // Nobody else deletes the key of an etcd lease that still exists.
 	snap, hasKey, err = s.renewKey(ctx, l, own, changes...)
 	if errors.Is(err, guard.ErrLost) {
 		reason = guard.LostGone
@@ -61,7 +62,7 @@ func (s *Store) renewGrant(ctx context.Context, l guard.Lease, own *ownerKey, g 
 	if err != nil {
 		return snapshot{}, false, err
 	}
-	// Exclusion: an expired lease is never revived, since another holder may have come and gone.
+	// Exclusion: a lease whose key and reservation are both over is never revived, since another holder may have come and gone.
 	if !hasKey && !snap.reservedBy(g) {
 		return snapshot{}, false, lost(l, reason)
 	}

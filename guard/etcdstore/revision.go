@@ -42,6 +42,7 @@ func (s *Store) readFresh(ctx context.Context, txn clientv3.Op) (*clientv3.TxnRe
 	if err != nil {
 		return nil, err
 	}
+	// Exclusion: an outdated snapshot could show an earlier owner of the same key as a holder.
 	if isOutdated := res.Header.GetRevision() < known; isOutdated {
 		return s.commit(ctx, throughLog(txn))
 	}

@@ -107,7 +107,7 @@ func (s *Store) replace(ctx context.Context, g *grant, proof []clientv3.Cmp, old
 	key := savedPrefix + g.name
 	header := encode(saved{NoJob: !runs.IsJob(v.Value), Version: v.Version, Until: time.Now().Add(v.Keep), LeaseEnds: after.ends})
 	// Exclusion: a former holder cannot overwrite the value of a later one.
-	// Token order: a late copy of an older write does not replace a newer one.
+	// The revision keeps a late copy of an older write from replacing a newer one.
 	when := append([]clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(key), "=", old.modRevision)}, proof...)
 	a, err := s.runTxn(ctx, when, clientv3.OpGet(key, clientv3.WithCountOnly()), clientv3.OpPut(key, header+"\n"+v.Value, clientv3.WithLease(after.id)))
 	if after.id == before.id {

@@ -57,7 +57,7 @@ func (s *Store) takePermit(ctx context.Context, r guard.Request, own *ownerKey, 
 			return nil, snapshot{}, err
 		}
 	}
-	if own != nil && own.seconds > waiterSeconds && !snap.isHolder(own) { // Others were faster, and a waiter must have a short lease.
+	if own != nil && own.seconds > waiterSeconds && !snap.isHolder(own) { // Others were faster, and a waiter must have a short etcd lease.
 		_, _, err = s.removeOwner(ctx, r.Owner, own)
 		own = nil
 	}
@@ -79,7 +79,7 @@ func (s *Store) renewPermit(ctx context.Context, l guard.Lease, own *ownerKey, g
 			return guard.Lease{}, err
 		case !snap.has(own):
 			return guard.Lease{}, lost(l, guard.LostGone)
-		case inSeconds(l.TTL) > own.seconds:
+		case inSeconds(l.TTL) > own.seconds: // Exclusion: the key must outlast the lease.
 			if err := s.lengthenPermit(ctx, l, own, snap.queue[snap.index(own)]); err != nil {
 				return guard.Lease{}, err
 			}
@@ -99,7 +99,10 @@ func (s *Store) lengthenPermit(ctx context.Context, l guard.Lease, own *ownerKey
 		return err
 	}
 	e.TTL = l.TTL
-	longer := &ownerKey{etcdLease: el, name: own.name, key: own.key, shared: true, replacedLease: own.etcdLease, hasUnansweredRequest: true, stopWaiting: func() {}}
+	longer := &ownerKey{
+		etcdLease: el, name: own.name, key: own.key, shared: true,
+		replacedLease: own.etcdLease, hasUnansweredRequest: true, stopWaiting: func() {},
+	}
 	longer.grant.Store(&grant{entry: e, name: own.name})
 	// If no answer comes, the write of the next renewal undoes the move or prevents it.
 	own.grant.Load().outdated.Store(true)

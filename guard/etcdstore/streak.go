@@ -131,7 +131,7 @@ func (s *Store) unlessOvertaken(ctx context.Context, r guard.Request, write func
 // overtake returns the state of the name once an earlier write is no longer worth waiting for. That is at once if
 // the name is taken. Otherwise the write may only be slow, and undoing it would take several more that are as slow.
 // But if etcd commits a later write first, the earlier one is lost, at a silent node or with a leader. That later
-// write creates the lease for the next attempt.
+// write creates the etcd lease for the next attempt.
 func (s *Store) overtake(ctx context.Context, r guard.Request) (*snapshot, error) {
 	snap, err := s.read(ctx, r.Name, false)
 	if err != nil {

@@ -164,6 +164,8 @@ func hasEnded(kv *mvccpb.KeyValue) bool {
 
 // revokeIfOverdue revokes the expiry of key if the wall clock and the timeline agree that it is over. The wall clock
 // alone may be wrong, and the timeline alone may not have noticed a restore.
+//
+// Exclusion: the key may be a reservation, which one wrong clock must not end.
 func (s *Store) revokeIfOverdue(ctx context.Context, key string) error {
 	ctx, cancel := storekit.Limit(ctx)
 	defer cancel()
