@@ -1,6 +1,7 @@
 package run_test
 
 import (
+	"crypto/rand"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,12 +10,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard/job"
 	"github.com/holdfast-go/holdfast/internal/command/clitest"
+	"github.com/holdfast-go/holdfast/internal/command/run"
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
@@ -164,6 +167,34 @@ func TestTheWatchdogSparesAServiceWithACopyOfTheEnvironment(t *testing.T) {
 	require.NoError(t, service.Process.Signal(syscall.SIGTERM))
 	require.Error(t, service.Wait())
 	assert.Equal(t, 143, clitest.Code(service.ProcessState))
+}
+
+// A dying holdfast closes the watchdog's input first, and on a busy machine is its parent for a while after that. The watchdog
+// gave up in that time, and missed the orphans that had gone to process 1. Here a shell is such a holdfast.
+func TestTheWatchdogOutlastsAHoldfastThatDiesSlowly(t *testing.T) {
+	t.Parallel()
+	l, p := clitest.Listen(t), clitest.Prepare(t)
+	p.Env = append(p.Env, "SELF="+p.Path, "WATCHDOG="+run.WatchdogCommand, "RUN="+rand.Text())
+	p.Path, p.Args = "/bin/sh", l.Shell(`
+		(env "HOLDFAST_RUN_$RUN=1" `+works+` &)
+		read go
+		"$SELF" "$WATCHDOG" "$RUN" $$ </dev/null 9>&- &
+		echo $! >&9
+		read go`)[1:]
+	input, err := p.StdinPipe()
+	require.NoError(t, err)
+	p.Start()
+	require.Equal(t, "up", l.Next())
+	_, err = input.Write([]byte("go\n"))
+	require.NoError(t, err)
+	watchdog, err := strconv.Atoi(l.Next())
+	require.NoError(t, err)
+
+	assert.Never(t, func() bool { return isGone(watchdog) }, time.Second, tick)
+	p.Signal(syscall.SIGKILL)
+	l.Over()
+	assert.Eventually(t, func() bool { return isGone(watchdog) }, soon, tick)
+	p.End()
 }
 
 // Only the inner watchdog knows the daemon once both holdfasts are dead. The outer one used to kill it at its work.

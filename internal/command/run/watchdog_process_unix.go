@@ -119,9 +119,11 @@ func (w *watch) dropEnded() {
 func (w *watch) killMarkedOrphans() {
 	killed := map[int]bool{}
 	for quiet := 0; quiet < 2; time.Sleep(killAgain) {
-		found := childrenWith(w.marker, w.holdfast, os.Getppid())
+		parent := os.Getppid()
+		found := childrenWith(w.marker, w.holdfast, parent)
 		found = slices.DeleteFunc(found, func(pid int) bool { return killed[pid] })
-		if len(found) == 0 {
+		knowsNewParent := parent != w.holdfast // A dying holdfast closes our input before it ceases to be our parent.
+		if len(found) == 0 && knowsNewParent {
 			quiet++
 			continue
 		}
