@@ -176,7 +176,7 @@ func TestTheWatchdogOutlastsAHoldfastThatDiesSlowly(t *testing.T) {
 	l, p := clitest.Listen(t), clitest.Prepare(t)
 	p.Env = append(p.Env, "SELF="+p.Path, "WATCHDOG="+run.WatchdogCommand, "RUN="+rand.Text())
 	p.Path, p.Args = "/bin/sh", l.Shell(`
-		(env "HOLDFAST_RUN_$RUN=1" `+works+` &)
+		(env "HOLDFAST_RUN_$RUN=1" ` + works + ` &)
 		read go
 		"$SELF" "$WATCHDOG" "$RUN" $$ </dev/null 9>&- &
 		echo $! >&9
