@@ -150,7 +150,7 @@ func (s *Store) decide(ctx context.Context, r guard.Request, own *ownerKey, snap
 // completeGrant returns the lease of an owner that snap shows as a holder.
 func (s *Store) completeGrant(ctx context.Context, r guard.Request, own *ownerKey, snap snapshot, sent time.Time) (guard.Lease, error) {
 	var err error
-	// Exclusion: the key must outlast the lease, which the etcd lease of a waiter may not.
+	// Exclusion: the key must outlast the lease, and a waiter's etcd lease may be too short for that.
 	if own.seconds < inSeconds(r.TTL) {
 		epoch := snap.epoch
 		if g := own.grant.Load(); g != nil {
@@ -171,7 +171,7 @@ func (s *Store) completeGrant(ctx context.Context, r guard.Request, own *ownerKe
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// Exclusion: every grant passes this check. The key may have expired meanwhile, and an abandonment may be revoking it.
+	// Exclusion: every new grant passes this check. The key may have expired meanwhile, and an abandonment may be revoking it.
 	if !snap.isHolder(own) || s.abandoned.Has(r.Owner) {
 		return guard.Lease{}, lost(guard.Lease{Request: r}, guard.LostGone)
 	}

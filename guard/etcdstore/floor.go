@@ -14,7 +14,7 @@ import (
 // reach r.Floor. Usually both are true already, and it sends nothing.
 //
 // A floor raises the epoch that all names share. Every replica reads that key with each grant, so its
-// tokens rise too. Release ae8f80cb would ignore an offset for one name, and its tokens would then fall.
+// tokens rise too. A replica of release ae8f80cb would ignore an offset for one name, and its tokens would then fall.
 func (s *Store) settleToken(ctx context.Context, r guard.Request, own *ownerKey, snap snapshot) (snapshot, error) {
 	for !own.shared && own.grant.Load() == nil && snap.isHolder(own) {
 		e := snap.queue[0]

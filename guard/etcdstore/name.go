@@ -203,7 +203,7 @@ func isFree(name string) clientv3.Cmp {
 	return clientv3.Compare(clientv3.CreateRevision(prefixOf(name)), "=", 0).WithPrefix()
 }
 
-// exists is true while the owner has its key. Without a grant it knows the key only by its name.
+// exists is true while the owner has its key. Without a grant, it is also true of a later owner's use of the same key.
 func (own *ownerKey) exists() []clientv3.Cmp {
 	if g := own.grant.Load(); g != nil {
 		return g.hasKey()

@@ -13,6 +13,7 @@ import (
 //
 // Exclusion: an exclusive owner is admitted only if its key is the oldest. A shared owner is admitted if all before it
 // are shared and admitted, and are fewer than its permits. Keys only join at the end, so an owner stays admitted.
+// An exclusive owner therefore needs to know nothing about permits, whichever release it runs.
 func admitted(queue []entry) int {
 	for i, e := range queue {
 		if i >= e.Places {
