@@ -39,7 +39,11 @@ func (c *call) observe() {
 	}
 }
 
-func (c *call) describe() Call { return c.guard.describe(c.name, c.began) }
+func (c *call) describe() Call {
+	about := c.guard.describe(c.name, c.began)
+	about.Leads = c.plan.endless
+	return about
+}
 
 // report completes e and passes it to the observers.
 func (c *call) report(e Event) {

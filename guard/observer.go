@@ -56,6 +56,7 @@ type Call struct {
 
 	Places  int           // of AtMost: how many may hold the name together; 0 for one alone
 	MaxHold time.Duration // 0 for no limit
+	Leads   bool          // The call is one of [Lead], so it is a standby for as long as it waits.
 }
 
 // Kind says what happened.

@@ -20,7 +20,7 @@ func (s *snapshot) offer(what, why, verb, name string, flags ...string) []advice
 // takeAway says how to end one grant, if its token is known.
 func (s *snapshot) takeAway(l *seen, why string) []advice {
 	const what = "Take the lock away"
-	token := l.holder.token
+	token := l.holder().token
 	if s.hidden || token == 0 {
 		return nil
 	}
@@ -53,6 +53,6 @@ func (s *snapshot) firstLock() []advice {
 	}
 	return append(steps, advice{
 		"From a terminal", "holdfast run" + shellWords(s.target.flags...) + " hello -- sleep 60",
-		"Run it in two terminals: one holds, one waits. What other processes do shows here after half a minute." + s.target.setup,
+		"Run it in two terminals: one holds, one waits. What other processes do shows here within half a minute." + s.target.setup,
 	})
 }

@@ -1,6 +1,7 @@
 package lockpage
 
 import (
+	"cmp"
 	"strings"
 	"time"
 )
@@ -21,18 +22,27 @@ type bar struct {
 	Label      string // for screen readers, where the numbers of the row do not say it
 }
 
-// waitBars draws the holder, and below it those who wait: stairs if the lock goes round, a wall
+// waitBars draws the holders, and below them those who wait: stairs if the lock goes round, a wall
 // if it is stuck.
 func waitBars(now time.Time, l *seen) *bars {
-	held := l.holder.heldFor(now)
-	longest := held
+	holders := l.holders[:min(len(l.holders), maxBars)]
+	var longest time.Duration
+	for _, g := range holders {
+		longest = max(longest, g.heldFor(now))
+	}
 	for _, w := range l.waits {
 		longest = max(longest, now.Sub(w.since))
 	}
-	scale := ago(longest)
-	b := &bars{Kind: "now", Ticks: scale.Ticks, Rows: []bar{{
-		Who: holderName(l.holder), Bold: true, For: exact(held), Hold: thick(scale.x(held), 1000), Label: "held for " + brief(held),
-	}}}
+	scale := ago(max(longest, time.Second))
+	b := &bars{Kind: "now", Ticks: scale.Ticks}
+	for _, g := range holders {
+		held := g.heldFor(now)
+		row := bar{Who: holderName(g), Bold: true, For: exact(held), Hold: thick(scale.x(held), 1000), Label: "held for " + g.length(now)}
+		if !g.isDated() {
+			row.For = atLeast(held)
+		}
+		b.Rows = append(b.Rows, row)
+	}
 	for i, w := range l.waits {
 		if i == maxBars-1 {
 			break
@@ -40,7 +50,7 @@ func waitBars(now time.Time, l *seen) *bars {
 		waited := now.Sub(w.since)
 		row := bar{Who: "this process", For: exact(waited), Wait: thin(scale.x(waited), 1000), Label: "waits for " + brief(waited)}
 		switch {
-		case w.trace != "" && w.trace == l.holder.trace:
+		case w.trace != "" && w.trace == l.holder().trace:
 			row.More = "in the same trace"
 		case w.inside != "":
 			row.More = "for " + visible(w.inside)
@@ -50,34 +60,27 @@ func waitBars(now time.Time, l *seen) *bars {
 	return b
 }
 
-// restOfLine names those who wait and have no bar.
+// restOfLine names the holders and waiters that have no bar.
 func restOfLine(l *seen) string {
-	more, names := l.waiting-min(len(l.waits), maxBars-1), l.others()
-	switch {
-	case more > 0 && names != "":
-		return "and " + number(more) + " more " + plural(more, "call", "calls") + " of this process, then " + names + "."
-	case more > 0:
-		return "and " + number(more) + " more " + plural(more, "call", "calls") + " of this process."
-	case names != "":
-		return "then " + names + "."
+	var parts []string
+	if more := len(l.holders) - maxBars; more > 0 {
+		parts = append(parts, "and "+number(more)+" more "+plural(more, "holder", "holders"))
 	}
-	return ""
+	if more := l.waiting - min(len(l.waits), maxBars-1); more > 0 {
+		parts = append(parts, "and "+number(more)+" more "+plural(more, "call", "calls")+" of this process")
+	}
+	if len(l.queue) > 0 {
+		parts = append(parts, "then "+l.others())
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return strings.Join(parts, ", ") + "."
 }
 
-// others names the first of the other processes in line.
+// others names the first of the other processes in the queue.
 func (l *seen) others() string {
-	var names []string
-	for i, label := range l.line {
-		if i == 3 {
-			names = append(names, "others")
-			break
-		}
-		names = append(names, visible(label))
-	}
-	if n := len(names); n > 1 {
-		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
-	}
-	return strings.Join(names, "")
+	return firstOf(l.queue, func(q queued) string { return cmp.Or(visible(q.label), "another process") })
 }
 
 // leaseBars shows when the leases of this process end unless the service comes back.
@@ -114,7 +117,10 @@ func pastBars(s *snapshot, l *seen) *bars {
 			got = end
 		}
 		row := bar{Who: "call", Waited: exact(got - c.began), Wait: thin(scale.x(now-c.began), scale.x(now-got))}
-		if c.inside != "" {
+		switch {
+		case c.leads:
+			row.Who = "call of Lead"
+		case c.inside != "":
 			row.Who = "for " + visible(c.inside)
 		}
 		if c.granted > 0 {

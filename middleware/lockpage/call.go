@@ -16,10 +16,13 @@ import (
 type call struct {
 	context.Context
 
-	page  *Page
-	lock  *lock
-	outer *call // the call in whose work this one was made; nil if there is none
-	began time.Time
+	page   *Page
+	lock   *lock
+	outer  *call // the call in whose work this one was made; nil if there is none
+	began  time.Time
+	label  string // Other processes know it by this.
+	leads  bool   // It is a call of Lead.
+	shares bool   // Others may hold the lock beside it.
 
 	// Fields below are protected by record.mu.
 	told    bool // that another has the lock
@@ -59,7 +62,7 @@ func (c *call) holds() bool { return !c.granted.IsZero() && c.loss == nil && !c.
 
 // Begin implements [guard.Observer].
 func (p *Page) Begin(ctx context.Context, about guard.Call) context.Context {
-	c := &call{Context: ctx, page: p, outer: p.callOf(ctx), began: about.At}
+	c := &call{Context: ctx, page: p, outer: p.callOf(ctx), began: about.At, label: about.Label, leads: about.Leads, shares: about.Places > 0}
 	name := p.shown(about.Name, about.Class)
 	r := p.record
 	r.mu.Lock()
@@ -69,9 +72,10 @@ func (p *Page) Begin(ctx context.Context, about guard.Call) context.Context {
 	}
 	r.self = about.Label
 	c.lock = r.lock(name, about.Class)
+	c.lock.elects = c.lock.elects || about.Leads
 	c.lock.calls = append(c.lock.calls, c)
 	r.pass(c.lock, r.age(about.At))
-	r.count(c.lock, 1, 0)
+	r.count(c, 1, 0)
 	return c
 }
 
@@ -95,9 +99,9 @@ func (p *Page) Event(ctx context.Context, e guard.Event) {
 			return
 		}
 		r.pass(c.lock, r.age(e.At))
-		r.count(c.lock, -1, 1)
+		r.count(c, -1, 1)
 		c.granted, c.renewed, c.until, c.token = e.At, e.At, e.Until, e.Token
-		c.lock.elsewhere, c.lock.failed = nil, nil
+		c.lock.elsewhere = nil
 		c.waitEnded()
 	case guard.Renewed:
 		c.renewed, c.until = e.At, e.Until
@@ -119,7 +123,7 @@ func (r *record) wait(c *call, e guard.Event) {
 	r.want(c.lock, r.age(e.At))
 	known := c.lock.elsewhere
 	if c.lock.holding == 0 && e.Holder != nil && !known.is(e.Holder.State) {
-		c.lock.elsewhere = known.see(e.Holder.State, e.At) // later calls are told what is old by then
+		c.lock.elsewhere = newHolder(e.Holder.State, e.At) // later calls are told what is old by then
 	}
 	if c.outer != nil && c.outer.holds() {
 		c.outer.behind = c.lock
@@ -138,7 +142,7 @@ func (r *record) lost(c *call, e guard.Event) {
 		return
 	}
 	r.pass(c.lock, r.age(e.At))
-	r.count(c.lock, 0, -1)
+	r.count(c, 0, -1)
 	c.loss = &loss{name: c.lock.name, at: e.At, ttl: e.TTL, bare: e.At}
 	if err, ok := errors.AsType[*guard.LostError](e.Err); ok {
 		c.loss.reason = err.Reason
@@ -166,16 +170,17 @@ func (p *Page) End(ctx context.Context, o guard.Outcome) {
 	r.pass(l, age)
 	switch {
 	case c.granted.IsZero():
-		r.count(l, -1, 0)
+		r.count(c, -1, 0)
 		c.waitEnded()
 	case c.loss != nil:
 		c.loss.ended = now
 	default:
-		r.count(l, 0, -1)
+		r.count(c, 0, -1)
 	}
 	c.ended, l.before, l.used = true, l.used, age
 	if !c.granted.IsZero() {
 		l.released = age
+		l.forgetFailureBefore(c.token)
 	}
 	i := slices.Index(l.calls, c)
 	l.calls = slices.Delete(l.calls, i, i+1)
@@ -188,14 +193,14 @@ func (p *Page) End(ctx context.Context, o guard.Outcome) {
 // tally counts how a call went.
 func (r *record) tally(c *call, o guard.Outcome, age time.Duration) {
 	l := c.lock
-	if c.told {
+	if c.hasWaited() {
 		began := r.age(c.began)
 		l.longest.add(age, o.Waited)
 		l.wanted = l.wanted.with(began, began+o.Waited)
 	}
 	t := r.class(l.class)
 	t.now(age).add(c, o)
-	if !c.granted.IsZero() && c.loss == nil { // else it says nothing of how long the work takes
+	if !c.granted.IsZero() && c.loss == nil && !c.leads { // else it says nothing of how long the work takes
 		l.last.add(o.HeldFor)
 		t.last.add(o.HeldFor)
 	}
@@ -207,13 +212,18 @@ func (r *record) tally(c *call, o guard.Outcome, age time.Duration) {
 
 func (m *minute) add(c *call, o guard.Outcome) {
 	m.calls++
-	if c.told {
+	if c.hasWaited() {
 		m.waited++
 		m.wait.add(o.Waited)
 	}
-	if !c.granted.IsZero() {
+	switch {
+	case !c.granted.IsZero():
 		m.hold.add(o.HeldFor)
-	} else if o.Result == guard.ResultTimeout || o.Result == guard.ResultCanceled {
+	case c.leads: // Every deploy ends the waits of standbys.
+	case o.Result == guard.ResultTimeout, o.Result == guard.ResultCanceled:
 		m.gaveUp++
 	}
 }
+
+// hasWaited reports whether a holder has kept the call waiting, other than as a standby.
+func (c *call) hasWaited() bool { return c.told && !c.leads }

@@ -35,135 +35,53 @@ func (q query) fits(name string) bool {
 	return q.low == "" || strings.Contains(strings.ToLower(name), q.low)
 }
 
-// rank is what decides the place of a lock on the page.
-type rank struct {
-	lock    *lock
-	name    string
-	ask     bool // somebody waits, or works without the lock, so the store knows more of it
-	first   bool // that matters now: work without the lock, or a call that has waited for long
-	longest time.Duration
-	held    time.Duration
-	used    time.Duration
-}
-
-func byRank(a, b rank) int {
-	if a.first != b.first {
-		if a.first {
-			return -1
-		}
-		return 1
-	}
-	return cmp.Or(cmp.Compare(b.longest, a.longest), cmp.Compare(b.held, a.held), cmp.Compare(b.used, a.used), cmp.Compare(a.name, b.name))
-}
-
 // collect asks the store what has to be asked, and returns what there is to show. All calls of
 // the process wait while it holds the record's mutex, so names are compared and sorted without.
 func (p *Page) collect(ctx context.Context, q query) snapshot {
 	r := p.record
-	ranks := slices.DeleteFunc(r.rank(time.Now()), func(k rank) bool { return !q.fits(k.name) })
-	slices.SortFunc(ranks, byRank)
-	service, answers := p.looks.look(ctx, doubtful(ranks, q))
-	jobs := p.selectJobs(ctx, q, service.failed == 0)
+	v := p.looks.look(ctx, q.name, r.inUse)
+	jobs := p.selectJobs(ctx, q, v.service.failed == 0)
 
-	s := r.snapshot(ranks, service, answers, q)
+	now := time.Now()
+	all := r.rank(now, &v)
+	found := all
+	if q.low != "" {
+		found = slices.DeleteFunc(slices.Clone(all), func(k rank) bool { return !q.fits(k.name) })
+	}
+	s := r.snapshot(now, all, found, &v)
+	if q.name != "" {
+		s.one = r.one(q.name, now, &v)
+	}
 	s.jobs = jobs
 	s.hidden = p.hide
 	s.target = p.target
-	s.addOthers(ranks, answers, q)
 	return s
 }
 
-// snapshot returns what the record knows.
-func (r *record) snapshot(ranks []rank, of service, answers map[string]answer, q query) snapshot {
-	now := time.Now()
+// snapshot returns what the record and the survey know of all locks, with rows for the first that were found.
+func (r *record) snapshot(now time.Time, all, found []rank, v *survey) snapshot {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.summary(now)
-	s.known, s.service = len(ranks), of
-	if of.down() {
+	s.known, s.found = len(all), len(found)
+	s.service, s.doubt, s.scanned = v.service, v.aboutAll(), v.scan.at
+	if v.service.down() {
 		s.leases = r.leases()
 	}
-	for i, k := range ranks {
-		if i < maxRows {
-			s.locks = append(s.locks, r.copyOf(k.lock, now, answers[k.name]))
-			s.countHeld(s.locks[i].holder)
-		} else if k.held > 0 {
-			s.countHeld(&grant{since: now.Add(-k.held)})
+	for _, k := range all {
+		if k.isHeld {
+			s.held++
+			s.undated = s.undated || !k.isDated
+			s.oldest = max(s.oldest, k.held)
+		}
+		if k.contended {
+			s.contended = append(s.contended, r.copyOf(r.lookUp(k.name), now, v))
 		}
 	}
-	if q.name != "" {
-		s.one = r.one(q.name, now, answers[q.name])
+	for _, k := range found[:min(len(found), maxRows)] {
+		s.locks = append(s.locks, r.copyOf(r.lookUp(k.name), now, v))
 	}
 	return s
-}
-
-// addOthers adds locks of which only the store knows: held ones first, the longest at the top.
-func (s *snapshot) addOthers(ranks []rank, answers map[string]answer, q query) {
-	listed := make(map[string]bool, len(ranks))
-	for _, k := range ranks {
-		listed[k.name] = true
-	}
-	var more []seen
-	for name, a := range answers {
-		if g := a.holder.grant(s.now, false); g != nil && !listed[name] && q.fits(name) {
-			more = append(more, seen{name: name, holder: g, run: a.run})
-			s.countHeld(g)
-		}
-	}
-	slices.SortFunc(more, func(a, b seen) int {
-		return cmp.Or(cmp.Compare(b.holder.heldFor(s.now), a.holder.heldFor(s.now)), cmp.Compare(a.name, b.name))
-	})
-	s.known += len(more)
-	s.locks = append(s.locks, more[:min(len(more), maxRows-len(s.locks))]...)
-}
-
-func (s *snapshot) countHeld(g *grant) {
-	if g != nil && !g.rests {
-		s.held++
-		s.undated = s.undated || g.since.IsZero()
-		s.oldest = max(s.oldest, g.heldFor(s.now))
-	}
-}
-
-// rank returns all locks that were used in the last 5 minutes.
-func (r *record) rank(now time.Time) []rank {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	age := r.age(now)
-	ranks := make([]rank, 0, len(r.locks))
-	for _, l := range r.locks {
-		if len(l.calls) == 0 && age-l.used > window {
-			continue
-		}
-		k := rank{lock: l, name: l.name, longest: l.longest.longest(age), used: l.used}
-		for _, c := range l.calls {
-			switch {
-			case c.holds():
-				k.held = max(k.held, now.Sub(c.granted))
-			case c.loss != nil:
-				k.ask, k.first = true, true
-			case c.waits(now):
-				waited := now.Sub(c.began)
-				k.ask, k.first = true, k.first || waited >= longWait
-				k.longest = max(k.longest, waited)
-			}
-		}
-		ranks = append(ranks, k)
-	}
-	return ranks
-}
-
-// doubtful returns the locks of which the store knows more than the record does.
-func doubtful(ranks []rank, q query) (names []string) {
-	if q.name != "" {
-		names = append(names, q.name)
-	}
-	for _, k := range ranks {
-		if k.ask && k.name != q.name {
-			names = append(names, k.name)
-		}
-	}
-	return names
 }
 
 // summary returns what is not about single locks. r.mu is held.
@@ -173,7 +91,10 @@ func (r *record) summary(now time.Time) snapshot {
 	s.all.pass(age, r.waiting, r.holding)
 	for _, l := range r.locks {
 		for _, c := range l.calls {
-			if c.waits(now) {
+			switch {
+			case c.standsBy():
+				s.standbys++
+			case c.waits(now):
 				s.waiting++
 				s.longest = max(s.longest, now.Sub(c.began))
 			}
@@ -206,17 +127,21 @@ func (r *record) leases() (all []lease) {
 	return all
 }
 
-// one returns a lock with all that is known of it. r.mu is held.
-func (r *record) one(name string, now time.Time, a answer) *seen {
+// one returns a lock with all that is known of it.
+func (r *record) one(name string, now time.Time, v *survey) *seen {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.copyOf(r.lookUp(name), now, v)
 	l := r.locks[name]
 	if l == nil {
-		return &seen{name: name, unknown: a.holder == nil && len(a.line) == 0, holder: a.holder.grant(now, false), line: others(a.line, r.self), run: a.run}
+		a := v.answer(name)
+		s.unknown = !a.wasTaken && !a.isTaken()
+		return &s
 	}
-	s := r.copyOf(l, now, a)
 	d := r.want(l, r.age(now))
 	s.tally, s.past = d.tally.sum(r.age(now)), d.calls()
 	for _, c := range l.calls[:min(len(l.calls), maxOpen)] { // they have no end yet
-		p := past{began: r.age(c.began), inside: c.inside()}
+		p := past{began: r.age(c.began), inside: c.inside(), leads: c.leads}
 		if !c.granted.IsZero() {
 			p.granted = r.age(c.granted)
 		}

@@ -18,11 +18,12 @@ type detail struct {
 type past struct {
 	began, granted, ended time.Duration // granted is 0 if it did not get the lock
 	inside                string        // the lock around it
+	leads                 bool          // It is a call of Lead.
 }
 
 func (d *detail) keep(c *call, o guard.Outcome, ended time.Duration) {
 	r := c.page.record
-	p := past{began: r.age(c.began), ended: ended, inside: c.inside()}
+	p := past{began: r.age(c.began), ended: ended, inside: c.inside(), leads: c.leads}
 	if !c.granted.IsZero() {
 		p.granted = r.age(c.granted)
 		p.ended = p.granted + o.HeldFor

@@ -44,7 +44,7 @@ type picture struct{ Wait, Hold, Bare string }
 // draw makes the picture of a lock.
 func (s *seen) draw(now time.Time, losses []loss) picture {
 	wait, hold := s.lane.series()
-	if g := s.holder; g != nil && !g.here && g.heldFor(now) > 0 { // it held the lock before we looked
+	if g := s.holder(); g != nil && !g.here && s.doubt == "" && g.heldFor(now) > 0 { // it held the lock before we looked
 		for i := max(0, slots-int(g.heldFor(now)/slot)-1); i < slots; i++ {
 			hold[i] = 1
 		}

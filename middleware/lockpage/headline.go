@@ -41,9 +41,9 @@ func troubles(s *snapshot) (found []trouble) {
 	if s.service.down() {
 		found = append(found, trouble{kind: noReply})
 	}
-	for i := range s.locks {
-		l := &s.locks[i]
-		if k := l.trouble(s.now); k != fine {
+	for i := range s.contended {
+		l := &s.contended[i]
+		if k, _ := l.judge(s.now); k != fine {
 			found = append(found, trouble{kind: k, lock: l})
 		}
 	}
@@ -55,27 +55,46 @@ func (l *loss) runsOn(now time.Time) bool {
 	return l.ended.IsZero() && now.Sub(l.bare) >= graceful && now.Sub(l.at) >= graceful
 }
 
-// trouble returns stuck, loops or fine. Nothing is stuck unless somebody waits, and unless the lock
-// or its class is known for shorter holds: a leader holds for hours while others stand by. Calls
-// that give up and are followed by others wait as one.
-func (s *seen) trouble(now time.Time) kind {
-	held := s.holder.heldFor(now)
-	if held < longWait || len(s.waits) == 0 || s.wanted < longWait {
-		return fine
+// judge returns stuck or loops for a lock that is known to be in trouble. Otherwise it returns fine,
+// with a doubt if the lock may be stuck all the same.
+//
+// Nothing is stuck unless somebody waits, and unless the lock or its class is known for shorter holds:
+// a leader holds for hours while others stand by. Calls that give up and are followed by others wait as one.
+func (s *seen) judge(now time.Time) (kind, doubt) {
+	if s.wanted < longWait && !s.queueWaits() {
+		return fine, ""
 	}
-	if s.loop(now) != nil { // says more than stuck, which is often true as well
-		return loops
+	g := s.holder()
+	if g == nil || g.rests {
+		return fine, s.doubt
 	}
-	if s.usual > 0 && held >= longHold*s.usual {
-		return stuck
+	held, tooLong := g.heldFor(now), max(longWait, longHold*s.usual)
+	if held >= longWait && s.loop(now) != nil { // says more than stuck, which is often true as well
+		return loops, ""
 	}
-	return fine
+	atMost := now.Sub(s.changed)
+	if g.isDated() {
+		atMost = held
+	}
+	switch {
+	case atMost < tooLong:
+		return fine, ""
+	case s.elects:
+		return fine, "a leader may hold it for ever"
+	case s.usual == 0:
+		return fine, "its usual hold time is not known yet"
+	case held < tooLong:
+		return fine, "the store does not report since when it is held"
+	case max(s.wanted, s.queuedFor(now)) < longWait:
+		return fine, doubt("the page has seen the queue for less than " + brief(longWait))
+	}
+	return stuck, ""
 }
 
 // loop returns the first call that has waited long for a holder of the same request.
 func (s *seen) loop(now time.Time) *wait {
 	for i, w := range s.waits {
-		if w.trace != "" && w.trace == s.holder.trace && now.Sub(w.since) >= longWait {
+		if w.trace != "" && w.trace == s.holder().trace && now.Sub(w.since) >= longWait {
 			return &s.waits[i]
 		}
 	}

@@ -18,7 +18,7 @@ var noon = time.Date(2026, 12, 17, 12, 0, 0, 0, time.UTC)
 
 // held is a lock that somebody has held and others have waited for, for so long.
 func held(name string, held, waited, usual time.Duration) seen {
-	l := seen{name: name, usual: usual, holder: &grant{by: "other:1", since: noon.Add(-held), until: noon.Add(20 * time.Second)}}
+	l := seen{name: name, usual: usual, holders: []*grant{{by: "other:1", since: noon.Add(-held), until: noon.Add(20 * time.Second)}}}
 	if waited > 0 {
 		l.waiting, l.waits, l.wanted = 1, []wait{{since: noon.Add(-waited)}}, waited
 	}
@@ -26,7 +26,7 @@ func held(name string, held, waited, usual time.Duration) seen {
 }
 
 func sameTrace(l seen) seen {
-	l.holder.trace, l.waits[0].trace = "4bf92f3577b34da6a3ce929d0e0e4736", "4bf92f3577b34da6a3ce929d0e0e4736"
+	l.holder().trace, l.waits[0].trace = "4bf92f3577b34da6a3ce929d0e0e4736", "4bf92f3577b34da6a3ce929d0e0e4736"
 	return l
 }
 
@@ -47,22 +47,22 @@ func TestHeadline(t *testing.T) {
 		want string
 	}{
 		{"nothing ever happened", snapshot{}, "No lock yet"},
-		{"nobody waits", snapshot{used: true, known: 1, locks: []seen{held("a", time.Hour, 0, s)}}, "Nobody waits"},
-		{"some wait", snapshot{used: true, known: 1, waiting: 1, locks: []seen{held("a", 9*s, 9*s, s)}}, "Nothing looks stuck"},
+		{"nobody waits", snapshot{used: true, known: 1, contended: []seen{held("a", time.Hour, 0, s)}}, "Nobody waits"},
+		{"some wait", snapshot{used: true, known: 1, waiting: 1, contended: []seen{held("a", 9*s, 9*s, s)}}, "Nothing looks stuck"},
 
-		{"stuck after 10 s", snapshot{locks: []seen{held("a", 10*s, 10*s, s/2)}}, "a looks stuck"},
-		{"the wait is too short", snapshot{known: 1, locks: []seen{held("a", time.Hour, 10*s-1, s)}, waiting: 1}, "Nothing looks stuck"},
-		{"others had it in the meantime", snapshot{known: 1, locks: []seen{held("a", 10*s-1, time.Hour, s/100)}, waiting: 1}, "Nothing looks stuck"},
-		{"less than 20 times the usual", snapshot{known: 1, locks: []seen{held("a", 20*s-1, 15*s, s)}, waiting: 1}, "Nothing looks stuck"},
-		{"20 times the usual", snapshot{locks: []seen{held("a", 20*s, 15*s, s)}}, "a looks stuck"},
-		{"the usual is unknown", snapshot{known: 1, locks: []seen{held("a", time.Hour, time.Hour, 0)}, waiting: 1}, "Nothing looks stuck"},
-		{"two are stuck", snapshot{locks: []seen{held("a", time.Hour, 50*s, s), held("b", time.Hour, 40*s, s)}}, "a looks stuck, and 1 more"},
+		{"stuck after 10 s", snapshot{contended: []seen{held("a", 10*s, 10*s, s/2)}}, "a looks stuck"},
+		{"the wait is too short", snapshot{known: 1, contended: []seen{held("a", time.Hour, 10*s-1, s)}, waiting: 1}, "Nothing looks stuck"},
+		{"others had it in the meantime", snapshot{known: 1, contended: []seen{held("a", 10*s-1, time.Hour, s/100)}, waiting: 1}, "Nothing looks stuck"},
+		{"less than 20 times the usual", snapshot{known: 1, contended: []seen{held("a", 20*s-1, 15*s, s)}, waiting: 1}, "Nothing looks stuck"},
+		{"20 times the usual", snapshot{contended: []seen{held("a", 20*s, 15*s, s)}}, "a looks stuck"},
+		{"the usual is unknown", snapshot{known: 1, contended: []seen{held("a", time.Hour, time.Hour, 0)}, waiting: 1}, "a has waiters"},
+		{"two are stuck", snapshot{contended: []seen{held("a", time.Hour, 50*s, s), held("b", time.Hour, 40*s, s)}}, "a looks stuck, and 1 more"},
 
-		{"same trace", snapshot{locks: []seen{sameTrace(held("a", 11*s, 10*s, s))}}, "a may wait for itself"},
-		{"same trace, but not for long", snapshot{known: 1, locks: []seen{sameTrace(held("a", 11*s, 10*s-1, s))}, waiting: 1}, "Nothing looks stuck"},
+		{"same trace", snapshot{contended: []seen{sameTrace(held("a", 11*s, 10*s, s))}}, "a may wait for itself"},
+		{"same trace, but not for long", snapshot{known: 1, contended: []seen{sameTrace(held("a", 11*s, 10*s-1, s))}, waiting: 1}, "Nothing looks stuck"},
 
-		{"silent service", snapshot{service: silent, locks: []seen{held("a", time.Hour, 50*s, s)}}, "The lock store does not answer, and 1 more"},
-		{"one answer missing", snapshot{used: true, service: service{known: true, failed: 1, err: errors.New("refused")}}, "Nobody waits"},
+		{"silent service", snapshot{service: silent, contended: []seen{held("a", time.Hour, 50*s, s)}}, "The lock store does not answer, and 1 more"},
+		{"one answer missing", snapshot{used: true, service: service{known: true, failed: 1}, doubt: "silence"}, "Nobody waits in this process"},
 
 		{"work runs on", snapshot{service: silent, losses: []loss{lostAt(5*s, 5*s, running)}}, "report goes on without its lock, and 1 more"},
 		{"it may take a second to stop", snapshot{used: true, losses: []loss{lostAt(s-1, s-1, running)}}, "Nobody waits"},
@@ -73,7 +73,7 @@ func TestHeadline(t *testing.T) {
 			tc.now = noon
 			st := tell(&tc.snapshot)
 			assert.Equal(t, tc.want, st.Name+st.Says)
-			assert.Equal(t, !strings.HasPrefix(st.Says, "No"), st.Alert)
+			assert.Equal(t, !strings.HasPrefix(st.Says, "No") && st.Says != " has waiters", st.Alert)
 		})
 	}
 }
@@ -88,10 +88,11 @@ func text(words []word) string {
 
 func TestStoryOfAStuckLock(t *testing.T) {
 	l := held("stock/1", 14*time.Minute, 13*time.Minute, 85*time.Millisecond)
-	l.waiting, l.blocked, l.line = 38, 36, []string{"b:1", "c:1"}
-	l.waits[0].inside, l.holder.token = "order/7", 1797476287114208
+	l.waiting, l.blocked, l.queue = 38, 36, []queued{{"b:1", noon}, {"c:1", noon}}
+	l.waits[0].inside, l.holder().token = "order/7", 1797476287114208
 	st := tellStuck(&snapshot{now: noon}, &l)
-	assert.Equal(t, "other:1 has held it for 14 min; 85 ms is usual. 38 calls of this process wait, and hold 36 locks meanwhile.", text(st.Lead))
+	assert.Equal(t, "other:1 has held it for 14 min; 85 ms is usual. 38 calls of this process wait, and hold 36 locks meanwhile. "+
+		"2 other processes are queued.", text(st.Lead))
 	assert.Equal(t, "and 37 more calls of this process, then b:1 and c:1.", st.Note)
 	assert.Equal(t, "order/7 is first in the queue", st.Facts[2].More)
 	assert.Equal(t, "holdfast unlock stock/1 --token 1797476287114208", st.Do[1].Command)
@@ -128,11 +129,11 @@ func TestIsTheHolderAlive(t *testing.T) {
 		{"silent after renewals", [][2]time.Duration{{-24 * s, 20 * s}, {-20 * s, 30 * s}, {0, 10 * s}}, "It is silent, the lock ends by itself in 10 s"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			var h *holder
+			var a answer
 			for _, l := range tc.looks {
-				h = h.see(guard.State{Token: 5, RetryIn: l[1]}, noon.Add(l[0]))
+				a = a.withInspection([]guard.State{{Token: 5, RetryIn: l[1]}}, nil, noon.Add(l[0]))
 			}
-			f := aliveFacts(h.grant(noon, true), noon)[1]
+			f := aliveFacts(a.holders[0].grant(noon), noon)[1]
 			assert.Equal(t, tc.want, strings.ReplaceAll(f.Is+", "+f.More, "\u00a0", " "))
 		})
 	}
@@ -146,17 +147,16 @@ func TestOnlyATraceIDIsShown(t *testing.T) {
 }
 
 func TestValuesAreNotKept(t *testing.T) {
-	var h *holder
-	assert.Empty(t, h.see(guard.State{Name: "a", Rests: true, Value: "large"}, noon).Value)
+	assert.Empty(t, newHolder(guard.State{Name: "a", Rests: true, Value: "large"}, noon).Value)
 }
 
 // The token of a name that is kept says when its process got it, maybe hours ago, and not when the work began.
 func TestWorkOnAKeptNameIsNoOlderThanItsFirstSight(t *testing.T) {
 	old := guard.State{Token: fence.Token(noon.Add(-time.Hour).UnixMicro()), Time: noon, RetryIn: time.Second}
-	var h *holder
-	h = h.see(old, noon)
-	assert.Equal(t, time.Hour, h.grant(noon, true).heldFor(noon))
+	h := newHolder(old, noon)
+	assert.Equal(t, time.Hour, h.grant(noon).heldFor(noon))
 	old.Kept = true
-	h = h.see(old, noon).see(old, noon.Add(time.Second))
-	assert.Equal(t, time.Second, h.grant(noon.Add(time.Second), true).heldFor(noon.Add(time.Second)))
+	h = newHolder(old, noon.Add(time.Second))
+	h.follow(newHolder(old, noon))
+	assert.Equal(t, time.Second, h.grant(noon.Add(time.Second)).heldFor(noon.Add(time.Second)))
 }

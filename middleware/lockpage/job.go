@@ -7,39 +7,42 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-// loadRuns adds the last runs of jobs to the answers. It reads at most lookAt records: first those
+// loadRuns adds the last runs of jobs to the answers. It reads one batch of records: first those
 // of the names asked for, then those that were read longest ago. The others stay as they were.
-func (ls *looks) loadRuns(ctx context.Context, asked []string, next map[string]answer) {
-	if ls.saver == nil || ls.quiet {
-		return
-	}
+func (ls *looks) loadRuns(ctx context.Context, asked []string) {
+	answers := ls.survey.answers
 	asked = asked[:min(len(asked), lookAt/2)]
 	var due []string
-	for name, a := range next {
-		a.run, a.loaded = ls.answers[name].run, ls.answers[name].loaded
-		next[name] = a
+	for name, a := range answers {
 		if a.runMayChange() && !slices.Contains(asked, name) {
 			due = append(due, name)
 		}
 	}
-	slices.SortFunc(due, func(a, b string) int { return cmp.Or(next[a].loaded.Compare(next[b].loaded), cmp.Compare(a, b)) })
-	due = slices.Concat(asked, due)
-	for _, name := range due[:min(len(due), lookAt)] {
-		a, inspected := next[name]
-		if !inspected {
-			continue
-		}
-		saved, err := ls.saver.Load(ctx, guard.Lease{Name: name})
-		if silent(err) || ctx.Err() != nil {
-			return
-		}
-		a.run, a.loaded = localRun(saved), time.Now()
-		next[name] = a
+	slices.SortFunc(due, func(a, b string) int { return cmp.Or(answers[a].loaded.Compare(answers[b].loaded), cmp.Compare(a, b)) })
+	for name := range batch(slices.Concat(asked, due)) {
+		ls.loadRun(ctx, name)
 	}
+}
+
+// loadRun adds the last runs of one job to the answer about its lock, if there is one.
+func (ls *looks) loadRun(ctx context.Context, name string) {
+	a, found := ls.survey.answers[name]
+	if ls.saver == nil || !found || a.err != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookLimit)
+	defer cancel()
+	saved, err := ls.saver.Load(ctx, guard.Lease{Name: name})
+	a.loaded = time.Now()
+	if err == nil {
+		a.run, a.earlier = localRuns(saved)
+	}
+	ls.survey.answers[name] = a
 }
 
 // runMayChange reports whether the store may have a newer record than the one that was read.
@@ -47,17 +50,29 @@ func (a answer) runMayChange() bool {
 	if a.run != nil && a.run.Ended.IsZero() {
 		return true
 	}
-	h := a.holder
-	return h != nil && !h.Foreign && !h.cached && h.Places == 0 && (a.run == nil || a.run.Precedes(h.Token))
+	if len(a.holders) == 0 {
+		return false
+	}
+	h := a.holders[0]
+	return !h.Foreign && !h.cached && h.Places == 0 && (a.run == nil || a.run.Precedes(h.Token))
 }
 
-// localRun returns the newest run of a record that was just read, with times by this process's clock.
-func localRun(saved guard.Saved) *runs.Run {
-	run := runs.Latest(saved.Value, saved.Time)
-	if run == nil || saved.Time.IsZero() {
+// localRuns returns the newest run of a record that was just read and the newest one that has an
+// outcome, with times by this process's clock. Either may be nil.
+func localRuns(saved guard.Saved) (latest, finished *runs.Run) {
+	record, _ := runs.Parse(saved.Value)
+	isFinished := func(run runs.Run) bool { return !run.Ended.IsZero() && run.Missed == 0 && !run.Stopped }
+	if i := slices.IndexFunc(record.Runs, isFinished); i >= 0 {
+		finished = new(record.Runs[i])
+	}
+	return byLocalClock(runs.Latest(saved.Value, saved.Time), saved.Time), byLocalClock(finished, saved.Time)
+}
+
+func byLocalClock(run *runs.Run, storeTime time.Time) *runs.Run {
+	if run == nil || storeTime.IsZero() {
 		return run
 	}
-	offset := time.Since(saved.Time)
+	offset := time.Since(storeTime)
 	run.Began = run.Began.Add(offset)
 	if !run.Ended.IsZero() {
 		run.Ended = run.Ended.Add(offset)
@@ -85,9 +100,36 @@ func (r *record) lastRun(l *lock, a answer) *runs.Run {
 	return a.run
 }
 
+// forgetFailureBefore is for the end of a call that had the lock, which outdates the failure of an earlier one.
+func (l *lock) forgetFailureBefore(token fence.Token) {
+	if l.failed != nil && l.failed.Token != token {
+		l.failed = nil
+	}
+}
+
+// runBefore returns the failure that precedes the run in progress, or nil. Without the store's
+// record, a call of this process counts as a run.
+func (s *seen) runBefore(l *lock, a answer) *runs.Run {
+	g, current := s.holder(), s.currentRun()
+	if g == nil || g.rests || s.doubt != "" {
+		return nil
+	}
+	switch {
+	case current != nil && current.State == runs.Running && hasFailed(a.earlier):
+		return a.earlier
+	case current == nil && g.here && l.failed != nil:
+		return l.failed
+	}
+	return nil
+}
+
+func hasFailed(run *runs.Run) bool {
+	return run != nil && (run.State == runs.Failed || run.State == runs.Dead)
+}
+
 // currentRun returns the last run, or nil if the present holder contradicts it.
 func (l *seen) currentRun() *runs.Run {
-	if g := l.holder; l.run == nil || g != nil && (l.run.Precedes(g.token) || g.here && l.run.Vanished()) {
+	if g := l.holder(); l.run == nil || g != nil && (l.run.Precedes(g.token) || g.here && l.run.Vanished()) {
 		return nil
 	}
 	return l.run
@@ -118,11 +160,20 @@ func (st *story) addRun(run *runs.Run, now time.Time) {
 	if !run.Ended.IsZero() {
 		took.Is = brief(run.Ended.Sub(run.Began))
 	}
-	st.Alert = st.Alert || run.State == runs.Failed || run.State == runs.Dead
+	st.Alert = st.Alert || hasFailed(run)
 	st.Facts = append([]fact{
 		outcome,
 		{What: "Run by", Is: visible(run.Holder)},
 		{What: "Began", Is: clock(run.Began, now), More: brief(now.Sub(run.Began)) + " ago"},
 		took,
 	}, st.Facts...)
+}
+
+// addEarlierRun keeps a failure in view while the next run is in progress.
+func (st *story) addEarlierRun(run *runs.Run, now time.Time) {
+	if run == nil {
+		return
+	}
+	st.Alert = true
+	st.Facts = append([]fact{{What: "Last result", Is: runSummary(run, now), More: visibleLines(run.Error)}}, st.Facts...)
 }

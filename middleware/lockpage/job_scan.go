@@ -14,12 +14,8 @@ import (
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
-// A scan makes the server look at every saved value, so the pause after it grows with what it has cost.
 const (
-	minJobPause    = 5 * time.Second
 	maxJobPause    = 5 * time.Minute
-	pausePerJob    = 6 * time.Millisecond // a minute for 10,000 jobs
-	jobPauseFactor = 30                   // times the duration of the scan
 	jobScanTimeout = time.Minute
 )
 
@@ -29,7 +25,7 @@ type jobScanner struct {
 
 	mu      sync.Mutex
 	running bool
-	next    time.Time
+	scans   pacer
 	result  jobScan
 }
 
@@ -45,9 +41,10 @@ type jobScan struct {
 type jobEntry struct {
 	job.Info
 
-	stored string        // the name in the store, even with HideNames
-	marks  []runMark     // the newest first
-	ahead  time.Duration // of the store's clock
+	stored  string        // the name in the store, even with HideNames
+	failure job.Attempt   // While the job runs, it is the failure before that. Otherwise it is zero.
+	marks   []runMark     // the newest first
+	ahead   time.Duration // of the store's clock
 }
 
 // scannedJobs starts a scan if one is due. It does not wait long for it: a large store is read in
@@ -79,7 +76,7 @@ func (p *Page) scannedJobs(ctx context.Context, reachable bool) jobScan {
 func (s *jobScanner) claim() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.store == nil || s.running || time.Now().Before(s.next) {
+	if s.store == nil || s.running || !s.scans.isDue() {
 		return false
 	}
 	s.running = true
@@ -89,11 +86,14 @@ func (s *jobScanner) claim() bool {
 func (s *jobScanner) finish(began time.Time, entries []jobEntry, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	pause := max(minJobPause, pausePerJob*time.Duration(len(entries)), jobPauseFactor*time.Since(began))
-	s.running, s.next, s.result.err = false, time.Now().Add(min(pause, maxJobPause)), err
-	if err == nil || errors.Is(err, guard.ErrUnsupported) {
-		s.result = jobScan{entries: entries, at: began}
+	s.running = false
+	if err != nil && !errors.Is(err, guard.ErrUnsupported) {
+		s.result.err = err
+		s.scans.finished(began, 0, minScanPause)
+		return
 	}
+	s.result = jobScan{entries: entries, at: began}
+	s.scans.finished(began, len(entries), maxJobPause)
 }
 
 // listJobs keeps only the last attempt of each job in full.
@@ -119,16 +119,19 @@ func (p *Page) listJobs(ctx context.Context) (entries []jobEntry, err error) {
 		entries = append(entries, e)
 	}
 	slices.SortFunc(entries, func(a, b jobEntry) int {
-		return cmp.Or(cmp.Compare(urgency(b.State), urgency(a.State)), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(b.urgency(), a.urgency()), cmp.Compare(a.Name, b.Name))
 	})
 	return entries, err
 }
 
-func urgency(s job.State) int {
+// needsAttention is also true for a failed job that runs again, until a run has succeeded.
+func (e *jobEntry) needsAttention() bool { return !e.State.Healthy() || e.failure.State != "" }
+
+func (e *jobEntry) urgency() int {
 	switch {
-	case !s.Healthy():
+	case e.needsAttention():
 		return 2
-	case s == job.Running:
+	case e.State == job.Running:
 		return 1
 	}
 	return 0
@@ -146,26 +149,43 @@ func (p *Page) jobEntry(info job.Info) jobEntry {
 			e.Runs[i].Error = ""
 		}
 	}
+	e.failure = failureBeforeRun(e.Info)
 	return e
 }
 
+// failureBeforeRun returns the last result of a running job if it is a failure, and otherwise the zero
+// Attempt. Neither a due time that was left out nor a run that a deploy has stopped is a result.
+func failureBeforeRun(info job.Info) job.Attempt {
+	if info.State != job.Running {
+		return job.Attempt{}
+	}
+	info.Runs = slices.DeleteFunc(slices.Clone(info.Runs), func(a job.Attempt) bool { return a.State == job.Running || a.Missed > 0 || a.Stopped })
+	if last := info.Last(); last.State == job.Failed || last.State == job.Dead {
+		return last
+	}
+	return job.Attempt{}
+}
+
 // oneJob reads the job that is shown under a name, with all its runs. It returns nil if there is none.
-func (p *Page) oneJob(ctx context.Context, name string) *jobEntry {
+func (p *Page) oneJob(ctx context.Context, name string) (*jobEntry, error) {
 	if p.hide {
-		entries := p.scannedJobs(ctx, true).entries
-		i := slices.IndexFunc(entries, func(e jobEntry) bool { return e.Name == name })
+		scan := p.scannedJobs(ctx, true)
+		i := slices.IndexFunc(scan.entries, func(e jobEntry) bool { return e.Name == name })
 		if i < 0 {
-			return nil
+			return nil, scan.err
 		}
-		name = entries[i].stored
+		name = scan.entries[i].stored
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookLimit)
 	defer cancel()
 	infos, err := job.List(ctx, oneValue{p.jobs.store, p.looks.saver, name})
-	if err != nil || len(infos) == 0 {
-		return nil
+	if errors.Is(err, guard.ErrUnsupported) {
+		err = nil
 	}
-	return new(p.jobEntry(infos[0]))
+	if len(infos) == 0 {
+		return nil, err
+	}
+	return new(p.jobEntry(infos[0])), nil
 }
 
 // oneValue narrows job.List to one name. job.Status would need a Guard, which the page does not have.

@@ -18,6 +18,9 @@ func tellJob(e *jobEntry, now time.Time) story {
 		last.Is, last.More = visible(string(state)), r.Last
 	}
 	says, lead := e.problem()
+	if e.failure.State != "" {
+		lead = append(say("A new run is in progress on *. ", visible(e.Last().Holder)), lead...)
+	}
 	return story{
 		Alert: r.Bad, Name: r.Name.Whole, Says: says, Lead: lead,
 		Facts: []fact{last, success, {What: "Next run", Is: r.Next}, {What: "Schedule", Is: r.Schedule}},
@@ -26,12 +29,15 @@ func tellJob(e *jobEntry, now time.Time) story {
 
 // problem returns the rest of the headline and its explanation, or nothing for a job that runs well.
 func (e *jobEntry) problem() (says string, lead []word) {
-	last := e.Last()
+	state, last := e.State, e.Last()
+	if e.failure.State != "" {
+		state, last = e.failure.State, e.failure
+	}
 	holder, cause := visible(last.Holder), say(".")
 	if last.Error != "" {
 		cause = say(": *", visibleLines(last.Error))
 	}
-	switch e.State {
+	switch state {
 	case job.Failed:
 		return " has failed", append(say("The job’s last run failed on *", holder), cause...)
 	case job.Dead:

@@ -15,30 +15,38 @@ const maxJobRows = 50
 type jobSelection struct {
 	jobScan // with at most maxJobRows entries
 
-	found, unhealthy int
-	one              *jobEntry // the job that was asked for by name
+	found, foundUnhealthy int
+	one                   *jobEntry // the job that was asked for by name
+
+	// These are for the headline, so a search does not change them.
+	known, unhealthy int
+	worst            *jobEntry
 }
 
 func (p *Page) selectJobs(ctx context.Context, q query, reachable bool) (sel jobSelection) {
 	if q.name != "" {
 		if reachable && p.jobs.store != nil {
-			sel.one = p.oneJob(ctx, q.name)
+			sel.one, sel.err = p.oneJob(ctx, q.name)
 		}
 		return sel
 	}
 	scan := p.scannedJobs(ctx, reachable)
-	sel.jobScan = scan
+	sel.jobScan, sel.known = scan, len(scan.entries)
 	sel.entries = nil
 	for i := range scan.entries {
 		e := &scan.entries[i]
+		if e.needsAttention() {
+			sel.unhealthy++
+			sel.worst = cmp.Or(sel.worst, e)
+		}
 		if !q.fits(e.Name) {
 			continue
 		}
 		if sel.found++; sel.found <= maxJobRows {
 			sel.entries = append(sel.entries, *e)
 		}
-		if !e.State.Healthy() {
-			sel.unhealthy++
+		if e.needsAttention() {
+			sel.foundUnhealthy++
 		}
 	}
 	return sel
@@ -76,9 +84,12 @@ func (s *snapshot) jobTable() *jobTable {
 	}
 	if sel.found > 0 {
 		t.What = number(sel.found) + " as of " + clock(sel.at, s.now)
+		if age := s.now.Sub(sel.at); age >= minScanPause {
+			t.What += ", " + brief(age) + " ago"
+		}
 	}
-	if sel.unhealthy > 0 {
-		t.What += "; " + number(sel.unhealthy) + plural(sel.unhealthy, " needs", " need") + " attention"
+	if n := sel.foundUnhealthy; n > 0 {
+		t.What += "; " + number(n) + plural(n, " needs", " need") + " attention"
 	}
 	if more := sel.found - len(sel.entries); more > 0 {
 		t.Notes = append(t.Notes, number(more)+" more not shown. Find a job by its name, above.")
@@ -92,7 +103,7 @@ func (s *snapshot) jobTable() *jobTable {
 func (e *jobEntry) row(now time.Time) jobRow {
 	r := jobRow{
 		Key: key(e.Name), Name: nameOf(e.Name), Schedule: cmp.Or(visible(e.Schedule), "manual runs only"), Next: "none",
-		State: visible(string(e.State)), Bad: !e.State.Healthy(), Last: "no run yet", Strip: drawStrip(e.marks),
+		State: visible(string(e.State)), Bad: e.needsAttention(), Last: "no run yet", Strip: drawStrip(e.marks),
 	}
 	switch {
 	case !e.PausedAt.IsZero():
@@ -113,6 +124,10 @@ func (e *jobEntry) row(now time.Time) jobRow {
 		r.Last = "no record of " + missedTimes(last)
 	} else if took := runDuration(last); took != "" {
 		r.Last += ", took " + took
+	}
+	if f := e.failure; f.State != "" {
+		r.Last += "; last result: " + string(f.State)
+		r.Error = cmp.Or(r.Error, visibleLines(f.Error))
 	}
 	return r
 }

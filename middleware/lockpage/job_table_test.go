@@ -101,9 +101,8 @@ func TestHiddenJobsRevealNoNameOrError(t *testing.T) {
 			assert.Contains(t, read(t, page, query), alias+" has failed")
 			assert.NotContains(t, ask(page, query).Body.String(), "smith")
 		}
-		for _, guess := range []string{"q=smith", "name=smith"} {
-			assert.NotContains(t, read(t, page, guess), "failed")
-		}
+		assert.NotContains(t, read(t, page, "name=smith"), "failed")
+		assert.Equal(t, read(t, page, "q=jones"), strings.ReplaceAll(read(t, page, "q=smith"), "“smith”", "“jones”"), "a guess shows nothing")
 	})
 }
 

@@ -178,6 +178,6 @@ func TestEachLockOfAllIsCounted(t *testing.T) {
 			assert.Contains(t, read(t, page, ""), "3 locks are held, the longest for 1 s.")
 			return nil
 		}))
-		assert.Contains(t, read(t, page, ""), "No lock is held.")
+		assert.Contains(t, read(t, page, ""), "This process holds no lock.")
 	})
 }

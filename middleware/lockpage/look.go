@@ -3,21 +3,20 @@ package lockpage
 import (
 	"context"
 	"errors"
+	"maps"
 	"sync"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/internal/runs"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // How the store is asked while somebody watches.
 const (
-	lookEvery = 2 * time.Second
-	lookLimit = time.Second // for all questions of a look
-	lookAt    = 64          // locks of a look
-	scanEvery = 30 * time.Second
-	maxScan   = 10_000 // locks of a scan
+	lookEvery  = 2 * time.Second
+	lookLimit  = time.Second            // for one request, or for a scan
+	batchLimit = 500 * time.Millisecond // A batch of requests starts no further one after this.
+	lookAt     = 64                     // locks of a look
 )
 
 // looks asks the store for what observers are not told. All who watch share the answers.
@@ -26,20 +25,16 @@ type looks struct {
 	saver guard.Saver     // nil if there is none
 	quiet bool            // ask for no names, and find none
 
-	mu      sync.Mutex // held while the store is asked
-	last    time.Time
-	scanned time.Time
-	service service
-	answers map[string]answer // replaced and never changed
+	mu     sync.Mutex // held while the store is asked
+	next   time.Time  // The next look is due then.
+	scans  pacer
+	survey survey
 }
 
-// answer is what the store said of a lock.
-type answer struct {
-	at     time.Time
-	holder *holder       // nil if nobody holds it
-	line   []guard.State // processes that wait
-	run    *runs.Run     // the last one of a job; nil if none is known
-	loaded time.Time     // when the record of runs was read
+// inUse has the locks of this process whose holders or queues matter.
+type inUse struct {
+	urgent []string // A call waits for them, or works without them. The longest wait is first.
+	others []string // A call holds them, or stands by.
 }
 
 // service is how the store answered.
@@ -54,79 +49,71 @@ type service struct {
 
 func (s service) down() bool { return s.failed >= 2 }
 
-// look asks the store about the locks named, unless that was done a moment ago, and returns
-// all that is known.
-func (ls *looks) look(ctx context.Context, names []string) (service, map[string]answer) {
+// look brings the survey up to date, unless that was done a moment ago, and returns it. The lock
+// that the viewer has opened, if any, is inspected even between two looks.
+func (ls *looks) look(ctx context.Context, opened string, local func() inUse) survey {
+	if ls.store == nil {
+		return survey{blind: noStore}
+	}
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
-	if ls.store == nil || time.Since(ls.last) < lookEvery {
-		return ls.service, ls.answers
+	ctx = untraced.Context(context.WithoutCancel(ctx))
+	if !time.Now().Before(ls.next) {
+		ls.renew(ctx, local())
 	}
-	if time.Since(ls.last) > time.Minute { // nobody looked: what happened meanwhile is not known
-		ls.service.failed = 0
+	if ls.isDue(opened) {
+		ls.survey.answers = maps.Clone(ls.survey.answers)
+		ls.inspect(ctx, opened)
+		ls.loadRun(ctx, opened)
 	}
-	ls.last = time.Now()
-	ctx, cancel := context.WithTimeout(untraced.Context(context.WithoutCancel(ctx)), lookLimit)
-	defer cancel()
-	if next := ls.ask(ctx, names); next != nil {
-		ls.more(ctx, next)
-		ls.loadRuns(ctx, names, next)
-		ls.answers = next
-	}
-	return ls.service, ls.answers
+	return ls.survey
 }
 
-// ask inspects the locks named, and then those that were held when last seen. It returns nil if
-// the store does not answer. The first answer tells how fast it is.
-func (ls *looks) ask(ctx context.Context, names []string) map[string]answer {
-	next := map[string]answer{}
+func (ls *looks) isDue(opened string) bool {
+	if opened == "" || ls.survey.aboutStore() != "" {
+		return false
+	}
+	return time.Since(ls.survey.answers[opened].tried) >= lookEvery
+}
+
+// renew makes one look.
+func (ls *looks) renew(ctx context.Context, local inUse) {
+	v := &ls.survey
+	if time.Since(v.at) > time.Minute { // nobody looked: what happened meanwhile is not known
+		v.service.failed = 0
+	}
 	if ls.quiet {
-		names = nil
+		v.blind, local = namesHidden, inUse{}
 	}
-	names = append([]string(nil), names...)
-	for name, a := range ls.answers {
-		if len(names) >= lookAt {
-			break
-		}
-		if a.holder != nil {
-			names = append(names, name)
-		}
+	v.at = time.Now()
+	ls.probe(ctx, local.urgent)
+	if v.aboutStore() == "" {
+		ls.scanIfDue(ctx)
+		ls.inspectInTurn(ctx, local)
+		ls.loadRuns(ctx, local.urgent)
 	}
-	if len(names) == 0 {
-		names = []string{"holdfast"}
-	}
-	for i, name := range names[:min(len(names), lookAt)] {
-		sent := time.Now()
-		held, line, err := ls.store.Inspect(ctx, name)
-		if i == 0 {
-			ls.answered(sent, err)
-		}
-		switch {
-		case silent(err) && i == 0:
-			return nil
-		case silent(err):
-			return next // the next look will tell
-		case err != nil:
-			continue
-		}
-		a := answer{at: time.Now(), line: line}
-		if len(held) > 0 {
-			a.holder = ls.answers[name].holder.see(held[0], a.at)
-		}
-		next[name] = a
-	}
-	return next
+	ls.next = time.Now().Add(max(lookEvery-time.Since(v.at), lookEvery/2)) // A slow store gets a pause too.
 }
 
-// silent reports whether an error means that the service is away. If it refuses a name that
-// somebody wrote into a link, or lets the page see nothing, locks work all the same.
-func silent(err error) bool {
-	var p interface{ Permanent() bool }
-	return errors.Is(err, guard.ErrUnavailable) && !(errors.As(err, &p) && p.Permanent())
+// probe makes the first request of a look, which shows whether the store answers and how fast. It
+// also gives the look a map of answers that no viewer reads yet.
+func (ls *looks) probe(ctx context.Context, urgent []string) {
+	name := "holdfast"
+	if len(urgent) > 0 {
+		name = urgent[0]
+	}
+	next := make(map[string]answer, len(ls.survey.answers))
+	maps.Copy(next, ls.survey.answers)
+	ls.survey.answers = next
+	sent := time.Now()
+	ls.inspect(ctx, name)
+	ls.survey.service.answered(sent, next[name].err)
+	if ls.quiet {
+		clear(next)
+	}
 }
 
-func (ls *looks) answered(sent time.Time, err error) {
-	s := &ls.service
+func (s *service) answered(sent time.Time, err error) {
 	s.known, s.took, s.err = true, time.Since(sent), err
 	if !silent(err) {
 		s.seen, s.failed = time.Now(), 0
@@ -138,25 +125,26 @@ func (ls *looks) answered(sent time.Time, err error) {
 	s.failed++
 }
 
-// more adds the locks that were not asked for: now and then by a scan, else as they were.
-func (ls *looks) more(ctx context.Context, next map[string]answer) {
-	add := func(name string, a answer) {
-		if _, asked := next[name]; !asked {
-			next[name] = a
-		}
+// silent reports whether an error means that the store is unreachable. If it refuses a name that
+// somebody wrote into a link, or lets the page see nothing, locks work all the same.
+func silent(err error) bool {
+	var p interface{ Permanent() bool }
+	if errors.As(err, &p) && p.Permanent() {
+		return false
 	}
-	if ls.quiet || time.Since(ls.scanned) < scanEvery {
-		for name, a := range ls.answers {
-			add(name, a)
-		}
-		return
+	return errors.Is(err, guard.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded)
+}
+
+// inspect reads the holders and the queue of one lock.
+func (ls *looks) inspect(ctx context.Context, name string) {
+	ctx, cancel := context.WithTimeout(ctx, lookLimit)
+	defer cancel()
+	a := ls.survey.answers[name]
+	a.tried = time.Now()
+	holders, queue, err := ls.store.Inspect(ctx, name)
+	a.err = err
+	if err == nil {
+		a = a.withInspection(holders, queue, time.Now())
 	}
-	found := 0
-	_ = ls.store.List(ctx, func(s guard.State) bool { // what was found until an error is good
-		now := time.Now()
-		add(s.Name, answer{at: now, holder: ls.answers[s.Name].holder.see(s, now)})
-		found++
-		return found < maxScan
-	})
-	ls.scanned = time.Now()
+	ls.survey.answers[name] = a
 }

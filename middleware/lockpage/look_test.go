@@ -59,13 +59,13 @@ func TestLocksOfOtherProcesses(t *testing.T) {
 		store := &known{Store: memstore.New(), holder: guard.State{Name: "leader", Holder: "other:1", Token: 64, Age: 5 * time.Hour, RetryIn: 20 * time.Second},
 			line: []guard.State{{Holder: "b:1"}, {Holder: "c:1"}}}
 		page := lockpage.New(lockpage.Store(store))
-		assert.Contains(t, read(t, page, ""), "leader | other:15 h |  |  | ")
+		assert.Contains(t, read(t, page, ""), "leader | other:15 h | 2 queued |  | ")
 		assert.Contains(t, ask(page, "").Body.String(), `d="M0 19V28H150V19z"`, "it was held before anybody looked")
 		time.Sleep(2 * time.Second) // the next look
 		got := read(t, page, "name=leader")
 		assert.Contains(t, got, "Held by other:1 for 5 h.")
 		assert.Contains(t, got, "Waiting elsewhere: b:1 and c:1.")
-		assert.NotContains(t, read(t, page, "q=follower"), "leader")
+		assert.NotContains(t, read(t, page, "q=follower"), "leader | ")
 	})
 }
 
@@ -138,11 +138,11 @@ func TestTheServiceDoesNotAnswer(t *testing.T) {
 		locks := newGuard(t, page)
 		go guard.Do(t.Context(), locks.Name("a"), func(context.Context) error { time.Sleep(10 * time.Second); return nil })
 		synctest.Wait()
-		assert.Contains(t, read(t, page, ""), "Nobody waits\n", "once may be chance")
+		assert.Contains(t, read(t, page, ""), "Nobody waits in this process\n", "once may be chance")
 		time.Sleep(4 * time.Second)
 		got := read(t, page, "")
 		assert.Contains(t, got, "The lock store does not answer\n")
-		assert.Contains(t, got, "It has been silent for 4 s. 1 lease still stands")
+		assert.Contains(t, got, "It has been silent for at least 4 s, since 00:00:00. 1 lease still stands")
 		assert.Contains(t, got, "a | 25 s | ")
 		store.err = nil
 		time.Sleep(2 * time.Second)

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
@@ -32,13 +31,14 @@ type record struct {
 	holding int
 }
 
-// lock is one name.
+// lock is one name. It takes 512 bytes, which is a size class of the allocator.
 type lock struct {
 	name, class string
 	lane        lane
 	calls       []*call // that are not over, in the order in which they began
-	waiting     int
-	holding     int
+	waiting     int32
+	holding     int32
+	elects      bool          // This process has called Lead on it.
 	used        time.Duration // when a call ended last
 	released    time.Duration // The last call that had the lock ended then, which outdates what the store said before.
 	before      time.Duration // when the one before it did
@@ -101,15 +101,19 @@ func (r *record) forgetLock() {
 
 // pass lets time run until now, before a count changes. r.mu is held.
 func (r *record) pass(l *lock, now time.Duration) {
-	l.lane.pass(now, l.waiting, l.holding)
+	l.lane.pass(now, int(l.waiting), int(l.holding))
 	r.all.pass(now, r.waiting, r.holding)
 }
 
-func (r *record) count(l *lock, waiting, holding int) {
+func (r *record) count(c *call, waiting, holding int32) {
+	if c.leads { // A standby is no waiting call.
+		waiting = 0
+	}
+	l := c.lock
 	l.waiting += waiting
-	r.waiting += waiting
+	r.waiting += int(waiting)
 	l.holding += holding
-	r.holding += holding
+	r.holding += int(holding)
 }
 
 // class returns the tally of a class. r.mu is held.
@@ -141,35 +145,3 @@ func (r *record) lose(l *loss) {
 	}
 	r.losses = append(r.losses, l)
 }
-
-// holder is what is known of a holder in another process.
-type holder struct {
-	guard.State
-
-	first  time.Time     // when it was seen first
-	seen   time.Time     // when the store said so
-	most   time.Duration // the most that was left of its lease
-	again  bool          // the store was asked more than once
-	renews bool          // it was seen to extend its lease
-	cached bool          // the name has a cached result
-}
-
-// is reports whether s is about the same holder. Those who share a lock may have no token.
-func (h *holder) is(s guard.State) bool {
-	return h != nil && h.Token == s.Token && h.Holder == s.Holder
-}
-
-// see returns what is known after the store answered s at the given time.
-func (h *holder) see(s guard.State, at time.Time) *holder {
-	next := &holder{State: s, first: at, seen: at, most: s.RetryIn, cached: s.Value != ""}
-	next.Value = "" // may be large, and is not shown
-	if h.is(s) {
-		next.first = h.first
-		extended := at.Add(s.RetryIn).Sub(h.seen.Add(h.RetryIn))
-		next.again, next.most, next.renews = true, max(h.most, s.RetryIn), h.renews || s.RetryIn > 0 && extended > slack+s.Skew
-	}
-	return next
-}
-
-// slack is by how much two answers about one lease may differ without a renewal.
-const slack = 100 * time.Millisecond

@@ -97,7 +97,7 @@ func TestWhoWaitsForWhom(t *testing.T) {
 		assert.Contains(t, got, "2 more locks are held by calls that wait for stock/7.")
 		time.Sleep(4 * time.Minute)
 		got = read(t, page, "name=stock/7")
-		assert.Contains(t, got, "Free for 1 min 35 s.")
+		assert.Contains(t, got, "This process does not hold it.")
 		assert.Contains(t, got, "for order/1 | 1 min 9 s | 1 min 10 s | ")
 		require.NoError(t, locks.Close(t.Context()))
 	})
@@ -122,7 +122,7 @@ func TestAStoreThatCannotBeLookedInto(t *testing.T) {
 		assert.Contains(t, got, "other:1 has held it for 2 min; 1 s is usual. 4 calls of this process wait.")
 		assert.Contains(t, got, "Is the holder alive?Not known")
 		time.Sleep(4 * time.Minute)
-		assert.Contains(t, read(t, page, ""), "Nobody waits\n")
+		assert.Contains(t, read(t, page, ""), "Nobody waits in this process\n")
 		require.NoError(t, locks.Close(t.Context()))
 		require.NoError(t, other.Close(t.Context()))
 	})
@@ -157,7 +157,7 @@ func TestWorkThatGoesOnWithoutItsLock(t *testing.T) {
 		assert.Contains(t, got, "no renewal got through for 10 s | still runs | ")
 		time.Sleep(5 * time.Second)
 		got = read(t, page, "")
-		assert.Contains(t, got, "Nobody waits\n")
+		assert.Contains(t, got, "Nobody waits in this process\n")
 		assert.Contains(t, got, "stopped after 5 s")
 		require.NoError(t, locks.Close(t.Context()))
 	})
@@ -172,7 +172,7 @@ func TestWorkPastMaxHoldIsSafeWhileItsLeaseStands(t *testing.T) {
 		go guard.Do(t.Context(), locks.Name("a"), func(context.Context) error { time.Sleep(time.Minute); return nil })
 		time.Sleep(15 * time.Second)
 		got := read(t, page, "")
-		assert.Contains(t, got, "Nobody waits\n")
+		assert.Contains(t, got, "Nobody waits in this process\n")
 		assert.Contains(t, got, "the work took longer than MaxHold allows | is being cancelled")
 		time.Sleep(30 * time.Second)
 		assert.Contains(t, read(t, page, ""), "a goes on without its lock\n")
@@ -256,7 +256,7 @@ func TestAPageThatIsThereTwiceCountsOnce(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		got := read(t, page, "")
-		assert.Contains(t, got, "No lock is held.")
+		assert.Contains(t, got, "This process holds no lock.")
 		assert.Contains(t, got, "job | 6 | 0% | ")
 		require.NoError(t, jobs.Close(t.Context()))
 	})
@@ -274,7 +274,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	t.Logf("%.1f MB", float64(grown)/1e6)
 	assert.Less(t, grown, 8_000_000)
 	assert.Contains(t, read(t, page, ""), "of 10,000")
-	assert.Contains(t, read(t, page, "q=in+use"), "in use | free", "what is in use is not forgotten")
+	assert.Contains(t, read(t, page, "q=in+use"), "in use | not held here", "what is in use is not forgotten")
 }
 
 func TestThePageStaysSmall(t *testing.T) {

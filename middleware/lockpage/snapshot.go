@@ -1,36 +1,41 @@
 package lockpage
 
 import (
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/holdfast-go/holdfast/fence"
-	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-// snapshot is all that a page is made of. It shares nothing that changes with the record.
+// snapshot is all that a page is made of. It shares nothing that changes with the record. Only locks,
+// found and the entries of jobs depend on a search.
 type snapshot struct {
-	now     time.Time
-	start   time.Time // of the record
-	self    string    // what others call this process
-	locks   []seen    // longest wait first, at most maxRows
-	known   int       // how many there are
-	waiting int       // calls, on all locks
-	longest time.Duration
-	held    int           // locks, also those that are not among the rows
-	oldest  time.Duration // of these holds
-	undated bool          // the age of one of them is unknown
-	all     lane
-	losses  []loss // newest first
-	classes []class
-	service service
-	jobs    jobSelection
-	used    bool    // a lock was, at any time
-	leases  []lease // of this process, if the service does not answer; the next to end first
-	one     *seen   // the lock that was asked for by its name
-	hidden  bool    // names are not the real ones
-	target  target
+	now       time.Time
+	start     time.Time // of the record
+	self      string    // what others call this process
+	locks     []seen    // longest wait first, at most maxRows
+	found     int       // This many locks fit the search.
+	known     int       // This many there are.
+	contended []seen    // These have a long wait, a queue or work without a lease, in the order of locks.
+	waiting   int       // calls, on all locks
+	standbys  int       // calls of Lead that do not lead
+	longest   time.Duration
+	held      int           // locks, also those that are not among the rows
+	oldest    time.Duration // of these holds
+	undated   bool          // the age of one of them is unknown
+	all       lane
+	losses    []loss // newest first
+	classes   []class
+	service   service
+	doubt     doubt     // It says why other processes may hold or wait for more than is shown.
+	scanned   time.Time // The store was last searched for locks then.
+	jobs      jobSelection
+	used      bool    // a lock was, at any time
+	leases    []lease // of this process, if the service does not answer; the next to end first
+	one       *seen   // the lock that was asked for by its name
+	hidden    bool    // names are not the real ones
+	target    target
 }
 
 // lease is when work of this process is told to stop.
@@ -47,26 +52,44 @@ type class struct {
 
 // seen is a lock in a snapshot.
 type seen struct {
+	holding
+
 	name, class string
 	unknown     bool // the name is only that of a link, which anybody can write
+	elects      bool // This process has called Lead on it.
 
-	lane    lane
-	holder  *grant // nil if nobody is known to hold it
-	waits   []wait // of this process, longest first, at most maxBars
-	waiting int
-	wanted  time.Duration // how long somebody has waited without a break
-	blocked int           // locks that the waiting calls hold meanwhile
-	behind  string        // the lock for which its holder waits
-	longest time.Duration // wait in the last 5 minutes, the calls that wait now included
-	each    time.Duration // how long a hold takes, 0 if the lock does not change hands quickly
-	usual   time.Duration // median hold, 0 if too few are known
-	free    time.Duration // since nobody holds it; 0 if unknown
-	line    []string      // other processes that wait at the store
-	run     *runs.Run     // the last one of a job; see currentRun
+	lane     lane
+	waits    []wait // of this process, longest first, at most maxBars
+	waiting  int
+	standbys int
+	wanted   time.Duration // how long somebody has waited without a break
+	blocked  int           // locks that the waiting calls hold meanwhile
+	behind   string        // the lock for which its holder waits
+	longest  time.Duration // wait in the last 5 minutes, the calls that wait now included
+	each     time.Duration // how long a hold takes, 0 if the lock does not change hands quickly
+	usual    time.Duration // median hold, 0 if too few are known
+	changed  time.Time     // The newest holder got the lock after this. It is zero if that is not known.
+	idle     time.Duration // since the last call of this process ended; 0 if there was none
+	run      *runs.Run     // the last one of a job; see currentRun
+	earlier  *runs.Run     // the one before a run in progress
+
+	queue      []queued // other processes that wait at the store
+	queueDoubt doubt
 
 	tally minute // of one lock
 	past  []past // of one lock
 }
+
+// queuedFor returns how long a process in the store's queue has waited at least.
+func (s *seen) queuedFor(now time.Time) (longest time.Duration) {
+	for _, q := range s.queue {
+		longest = max(longest, now.Sub(q.first))
+	}
+	return longest
+}
+
+// queueWaits reports whether other processes wait. Those that queue for a leader's lock stand by.
+func (s *seen) queueWaits() bool { return len(s.queue) > 0 && !s.elects }
 
 // wait is a call of this process that waits.
 type wait struct {
@@ -75,93 +98,23 @@ type wait struct {
 	trace  string
 }
 
-// grant is what is known of a holder.
-type grant struct {
-	by      string // its label, "" if unknown
-	here    bool   // it is a call of this process
-	since   time.Time
-	last    time.Time // when its lease was renewed last, zero if that was not seen
-	until   time.Time // when its lease ends if it is not renewed
-	silent  bool      // a renewal is overdue
-	trace   string
-	token   fence.Token
-	rests   bool // nobody holds the lock, but it stays taken
-	cached  bool // it stays taken for a cached result
-	foreign bool // another program's value
-}
-
-// heldFor returns how long the holder has had the lock, 0 if that is unknown.
-func (g *grant) heldFor(now time.Time) time.Duration {
-	if g == nil || g.since.IsZero() || g.rests || g.foreign {
-		return 0
-	}
-	return max(0, now.Sub(g.since))
-}
-
-// here returns the grant of a call of this process.
-func (c *call) grant(label string) *grant {
-	return &grant{by: label, here: true, since: c.granted, last: c.renewed, until: c.until, trace: traceID(c.trace), token: c.token}
-}
-
-// recent is how old an answer about the rest of a lease may be. While somebody watches there
-// is a newer one, if the store can be looked into.
-const recent = 3 * lookEvery
-
-// grant returns what is known of a holder elsewhere at a time, nil if its lease is over. While
-// calls still wait it must have been renewed.
-func (h *holder) grant(now time.Time, waiting bool) *grant {
-	over := h != nil && h.RetryIn > 0 && now.After(h.seen.Add(h.RetryIn+slack))
-	if h == nil || over && !waiting {
-		return nil
-	}
-	g := &grant{by: h.Holder, until: h.seen.Add(h.RetryIn), trace: traceID(h.Trace), token: h.Token, rests: h.Rests, cached: h.cached, foreign: h.Foreign}
-	if age, known := h.HeldFor(); known {
-		g.since = h.seen.Add(-age)
-		if h.Kept { // the token is that of a work before this one
-			g.since = h.first
-		}
-		if g.since.After(now) {
-			g.since = now
-		}
-	}
-	if !h.Rests && now.Sub(h.seen) > recent { // it may have been renewed since
-		g.until = time.Time{}
-		return g
-	}
-	left := g.until.Sub(now)
-	if h.renews {
-		g.last = now.Add(left - h.most)
-	}
-	g.silent = h.again && left < h.most/2 // a live holder renews when a third is over
-	return g
-}
-
-// traceID returns the second part of a W3C traceparent, "" if it has none. Other processes may
-// send anything.
-func traceID(traceparent string) string {
-	if len(traceparent) < 35 || traceparent[2] != '-' {
-		return ""
-	}
-	id := traceparent[3:35]
-	if strings.Trim(id, "0123456789abcdef") != "" {
-		return ""
-	}
-	return id
-}
-
 // copyOf returns a lock as it is now, after what the store said of it. r.mu is held.
-func (r *record) copyOf(l *lock, now time.Time, a answer) seen {
-	age := r.age(now)
-	s := seen{name: l.name, class: l.class, lane: l.lane, longest: l.longest.longest(age), each: l.last.median(), usual: r.usual(l)}
-	s.lane.pass(age, l.waiting, l.holding)
+func (r *record) copyOf(l *lock, now time.Time, v *survey) seen {
+	age, a := r.age(now), v.answer(l.name)
+	s := seen{
+		holding: r.holdingOf(l, now, v), name: l.name, class: l.class, elects: l.elects, lane: l.lane,
+		longest: l.longest.longest(age), each: l.last.median(), usual: r.usual(l), changed: a.changed, queueDoubt: v.aboutQueue(l.name),
+	}
+	s.lane.pass(age, int(l.waiting), int(l.holding))
 	blocked := map[*lock]bool{}
 	for _, c := range l.calls {
 		switch {
 		case c.holds():
-			s.holder = c.grant(r.self) // the newest, if several hold it together
 			if c.behind != nil {
 				s.behind = c.behind.name
 			}
+		case c.standsBy():
+			s.standbys++
 		case c.waits(now):
 			s.waiting++
 			s.longest = max(s.longest, now.Sub(c.began))
@@ -174,42 +127,78 @@ func (r *record) copyOf(l *lock, now time.Time, a answer) seen {
 		}
 	}
 	if len(s.waits) > 0 {
-		first := s.waits[0].since
-		s.wanted = max(now.Sub(first), age-l.wanted.with(r.age(first), age).from)
+		s.wanted = r.wantedFor(l, s.waits[0].since, now)
 	}
 	s.blocked = len(blocked)
 	s.run = r.lastRun(l, a)
-	s.line = others(a.line, r.self)
-	if s.holder == nil {
-		s.holder = l.holder(r.age(a.at), a).grant(now, s.waiting > 0)
+	s.earlier = s.runBefore(l, a)
+	s.queue = r.othersIn(l, v)
+	if released := r.start.Add(l.released); l.released > 0 && released.After(s.changed) && !a.isShared() {
+		s.changed = released
 	}
 	if s.each >= time.Second || l.before == 0 || age-l.before > 3*time.Second {
 		s.each = 0
 	}
-	if s.holder == nil && l.used > 0 {
-		s.free = age - l.used
+	if l.used > 0 {
+		s.idle = age - l.used
 	}
 	return s
 }
 
-// holder returns who has the lock elsewhere, by the newer of what the store told a call that
-// waits and what it answered the page.
-func (l *lock) holder(answered time.Duration, a answer) *holder {
-	if a.at.IsZero() || answered < l.released || l.elsewhere != nil && l.elsewhere.seen.After(a.at) {
-		return l.elsewhere
+// wantedFor returns how long calls have waited for l without a break, if the oldest that waits now began at first.
+func (r *record) wantedFor(l *lock, first, now time.Time) time.Duration {
+	age := r.age(now)
+	return max(now.Sub(first), age-l.wanted.with(r.age(first), age).from)
+}
+
+// othersIn returns the store's queue for l, if it is known, without the entry of this process. Replicas may
+// have the same label, so it takes one out only if a call of this process can have been queued.
+func (r *record) othersIn(l *lock, v *survey) []queued {
+	a := v.answer(l.name)
+	if len(a.queue) == 0 || v.aboutQueue(l.name) != "" {
+		return nil
 	}
-	return a.holder
+	label, wasQueued := r.queuedAs(l, a.inspected)
+	own := slices.IndexFunc(a.queue, func(q queued) bool { return q.label == label })
+	if !wasQueued || own < 0 {
+		return a.queue
+	}
+	return slices.Concat(a.queue[:own], a.queue[own+1:])
+}
+
+// queuedAs reports whether this process can have been in the store's queue for l at a time, and under which label.
+func (r *record) queuedAs(l *lock, at time.Time) (label string, wasQueued bool) {
+	const withdrawal = time.Second // An entry is removed in the background.
+	at = at.Add(-withdrawal)
+	for _, c := range l.calls {
+		if c.granted.IsZero() || c.told && c.granted.After(at) {
+			return c.label, true
+		}
+	}
+	if l.wanted.to == 0 { // A stand-in for a lock gets here without r.mu.
+		return "", false
+	}
+	return r.self, l.wanted.to >= r.age(at)
 }
 
 // waits reports whether the call waits for the lock, and not only for an answer.
 func (c *call) waits(now time.Time) bool {
-	return c.granted.IsZero() && !c.ended && (c.told || now.Sub(c.began) > time.Second)
+	if c.leads || c.ended || !c.granted.IsZero() {
+		return false
+	}
+	return c.told || now.Sub(c.began) > time.Second
 }
 
+// standsBy reports whether the call waits to become the leader, which it may do for ever.
+func (c *call) standsBy() bool { return c.leads && !c.ended && c.granted.IsZero() }
+
 // usual returns how long a hold of a lock takes, or of its class while the lock has too few; 0 if
-// that is unknown. Locks without a class have nothing in common.
+// that is unknown. Locks without a class have nothing in common, and a leader's term has no usual length.
 func (r *record) usual(l *lock) time.Duration {
 	const enough = 5
+	if l.elects {
+		return 0
+	}
 	if l.last.known >= enough {
 		return l.last.median()
 	}
@@ -219,12 +208,12 @@ func (r *record) usual(l *lock) time.Duration {
 	return 0
 }
 
-// others returns the labels of those in line that are not this process.
-func others(line []guard.State, self string) (labels []string) {
-	for _, s := range line {
-		if s.Holder != self && s.Holder != "" {
-			labels = append(labels, s.Holder)
-		}
+// lookUp returns the lock of that name, or a stand-in if this process has not used it. The first part
+// of a name is its class. r.mu is held.
+func (r *record) lookUp(name string) *lock {
+	if l := r.locks[name]; l != nil {
+		return l
 	}
-	return labels
+	class, _, _ := strings.Cut(name, "/")
+	return &lock{name: name, class: class}
 }

@@ -1,11 +1,6 @@
 package lockpage
 
-import (
-	"strings"
-	"time"
-
-	"github.com/holdfast-go/holdfast/guard"
-)
+import "time"
 
 // story is the upper part of the page: the headline, and what belongs to it.
 type story struct {
@@ -16,6 +11,7 @@ type story struct {
 	Facts []fact
 	Bars  *bars
 	Note  string
+	Past  *bars // the last calls of one lock
 	Do    []advice
 }
 
@@ -32,8 +28,8 @@ func tell(s *snapshot) story {
 	case len(found) > 0:
 		st = tellTrouble(s, found[0])
 	case s.jobs.unhealthy > 0:
-		st = tellJob(&s.jobs.entries[0], s.now)
-		st.Do = s.forget(&s.jobs.entries[0])
+		st = tellJob(s.jobs.worst, s.now)
+		st.Do = s.forget(s.jobs.worst)
 	default:
 		return calm(s)
 	}
@@ -59,42 +55,14 @@ func tellTrouble(s *snapshot, t trouble) (st story) {
 	return st
 }
 
-// calm tells that there is no trouble.
-func calm(s *snapshot) story {
-	switch {
-	case s.known == 0 && !s.used && s.jobs.found == 0:
-		return begin(s)
-	case s.waiting > 0:
-		lead := say("* "+plural(s.waiting, "waits", "wait, the longest")+" for "+brief(s.longest)+".", count(s.waiting, "call"))
-		if len(s.classes) > 1 && s.classes[0].label != "" {
-			lead = append(lead, say(" In the last 5 minutes most of the waiting was for *.", s.classes[0].label)...)
-		}
-		return story{Says: "Nothing looks stuck", Lead: lead}
-	}
-	lead := "No lock is held."
-	if s.undated {
-		lead = count(s.held, "lock") + " " + plural(s.held, "is held.", "are held.")
-	} else if s.held > 0 {
-		lead = count(s.held, "lock") + " " + plural(s.held, "is held, for ", "are held, the longest for ") + brief(s.oldest) + "."
-	}
-	return story{Says: "Nobody waits", Lead: say(lead)}
-}
-
-// begin helps those who see the page for the first time.
-func begin(s *snapshot) story {
-	lead := "Nothing has asked for a lock since this page was made, " + brief(s.now.Sub(s.start)) + " ago."
-	if s.service.known && s.service.failed == 0 {
-		lead += " The lock store answers."
-	}
-	return story{Says: "No lock yet", Lead: say(lead), Do: s.firstLock()}
-}
-
 func tellRunsOn(s *snapshot, l loss) story {
 	now := "Others can have the lock now, so both may run."
 	var by []string
-	for i := range s.locks {
-		if g := s.locks[i].holder; s.locks[i].name == l.name && g != nil && !g.rests {
-			now, by = "* has the lock now, so both run.", []string{holderName(g)}
+	for i := range s.contended {
+		other := &s.contended[i]
+		isHeld := other.doubt == "" && other.holder() != nil && !other.holder().rests
+		if other.name == l.name && isHeld {
+			now, by = "* has the lock now, so both run.", []string{holderName(other.holder())}
 		}
 	}
 	return story{Name: visible(l.name), Says: " goes on without its lock", Lead: say("Its lease was lost * ago, but the work did not stop when its context ended. "+
@@ -102,11 +70,11 @@ func tellRunsOn(s *snapshot, l loss) story {
 }
 
 func tellNoReply(s *snapshot) story {
-	lead := say("It has been silent for *.", brief(s.now.Sub(s.service.since)))
+	lead := say("It has been silent for at least *, since "+clock(s.service.since, s.now)+".", brief(s.now.Sub(s.service.since)))
 	if n := s.waiting; n > 0 {
-		lead = say("For * no call of this process got a lock; "+number(n)+plural(n, " goes", " go")+" on trying.", brief(s.now.Sub(s.service.since)))
+		lead = append(lead, say(" * of this process "+plural(n, "goes", "go")+" on trying.", count(n, "call"))...)
 	}
-	st := story{Says: "The lock store does not answer", Lead: lead, Note: visibleLines(strings.TrimPrefix(s.service.err.Error(), guard.ErrUnavailable.Error()+": "))}
+	st := story{Says: "The lock store does not answer", Lead: lead, Note: reason(s.service.err)}
 	if n := len(s.leases); n > 0 {
 		st.Lead = append(st.Lead, say(" * still "+plural(n, "stands", "stand")+", and work is cancelled when its lease ends.", count(n, "lease"))...)
 		st.Bars = leaseBars(s)
@@ -115,26 +83,18 @@ func tellNoReply(s *snapshot) story {
 }
 
 func tellStuck(s *snapshot, l *seen) story {
-	g := l.holder
-	text := "* has held it for *; " + brief(l.usual) + " is usual. * of this process " + plural(l.waiting, "waits", "wait")
-	if l.blocked > 0 {
-		text += plural(l.waiting, ", and holds ", ", and hold ") + count(l.blocked, "lock") + " meanwhile"
-	}
-	first := wait{}
-	if len(l.waits) > 0 {
-		first = l.waits[0]
-	}
-	longest := fact{What: "Longest wait", Is: exact(s.now.Sub(first.since))}
-	wanted := min(l.wanted, g.heldFor(s.now))
-	switch {
-	case first.inside != "":
-		longest.More = visible(first.inside) + " is first in the queue"
-	case wanted-s.now.Sub(first.since) > time.Second:
-		longest.More = "others gave up before, for " + brief(wanted)
+	g := l.holder()
+	lead := l.heldSentence(s.now, "; "+brief(l.usual)+" is usual.")
+	if l.waiting > 0 {
+		text := " * of this process " + plural(l.waiting, "waits", "wait")
+		if l.blocked > 0 {
+			text += plural(l.waiting, ", and holds ", ", and hold ") + count(l.blocked, "lock") + " meanwhile"
+		}
+		lead = append(lead, say(text+".", count(l.waiting, "call"))...)
 	}
 	st := story{Name: visible(l.name), Says: " looks stuck",
-		Lead:  say(text+".", holderName(g), brief(g.heldFor(s.now)), count(l.waiting, "call")),
-		Facts: append(aliveFacts(g, s.now), longest),
+		Lead:  append(lead, l.queueSentence(s.now, "")...),
+		Facts: append(aliveFacts(g, s.now), l.longestWait(s.now)),
 		Bars:  waitBars(s.now, l), Note: restOfLine(l),
 	}
 	if g.trace != "" {
@@ -145,8 +105,53 @@ func tellStuck(s *snapshot, l *seen) story {
 	return st
 }
 
+// heldSentence says who has held the lock for how long, and goes on with end.
+func (l *seen) heldSentence(now time.Time, end string) []word {
+	g, who := l.holder(), "*"
+	if n := len(l.holders); n > 1 {
+		who = "*, the newest of " + number(n) + " holders,"
+	}
+	if !g.isDated() && g.heldFor(now) < time.Second {
+		return say(who+" holds it"+end, holderName(g))
+	}
+	return say(who+" has held it for *"+end, holderName(g), g.length(now))
+}
+
+// queueSentence counts the other processes in the store's queue. It names the lock unless name is empty.
+func (l *seen) queueSentence(now time.Time, name string) []word {
+	n := len(l.queue)
+	if n == 0 {
+		return nil
+	}
+	text, bold := " * "+plural(n, "is", "are")+" queued", []string{number(n) + plural(n, " other process", " other processes")}
+	if name != "" {
+		text, bold = text+" for *", append(bold, visible(name))
+	}
+	if waited := l.queuedFor(now); waited >= time.Second {
+		text += plural(n, ", for at least ", ", the longest for at least ") + brief(waited)
+	}
+	return say(text+".", bold...)
+}
+
+func (l *seen) longestWait(now time.Time) fact {
+	const what = "Longest wait"
+	if len(l.waits) == 0 || l.queuedFor(now) > now.Sub(l.waits[0].since) {
+		return fact{What: what, Is: "At least " + exact(l.queuedFor(now)), More: "since this page first saw it"}
+	}
+	first := l.waits[0]
+	longest := fact{What: what, Is: exact(now.Sub(first.since))}
+	wanted := min(l.wanted, l.holder().heldFor(now))
+	switch {
+	case first.inside != "":
+		longest.More = visible(first.inside) + " is first in the queue"
+	case wanted-now.Sub(first.since) > time.Second:
+		longest.More = "others gave up before, for " + brief(wanted)
+	}
+	return longest
+}
+
 func tellLoop(s *snapshot, l *seen) story {
-	g := l.holder
+	g := l.holder()
 	st := story{Name: visible(l.name), Says: " may wait for itself",
 		Lead: say("* holds it, and a call that waits here belongs to the same request. If one called the other, neither goes on until the wait ends.", holderName(g)),
 		Facts: append(aliveFacts(g, s.now), fact{What: "How it is known", Is: "Same trace", More: "the holder’s and the waiting call’s"},
@@ -186,7 +191,11 @@ func aliveFacts(g *grant, now time.Time) []fact {
 	default:
 		alive.Is, alive.More = "Its lease ends in "+brief(left), "unless it is renewed"
 	}
-	return []fact{{What: "Held since", Is: clock(g.since, now), More: brief(g.heldFor(now)) + " ago"}, alive}
+	since := fact{What: "Held since", Is: clock(g.since, now), More: g.length(now) + " ago"}
+	if !g.isDated() {
+		since.Is, since.More = "Not known", "the store does not report it"
+	}
+	return []fact{since, alive}
 }
 
 // clock returns the time of a moment, with its day if that is another one.

@@ -31,7 +31,7 @@ func TestALeaderWithStandbysIsNotStuck(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		time.Sleep(5 * time.Hour)
-		assert.Contains(t, read(t, page, ""), "Nothing looks stuck\n")
+		assert.Contains(t, read(t, page, ""), "Nobody waits\n")
 		stop()
 		require.NoError(t, standby.Close(t.Context()))
 		require.NoError(t, leader.Close(t.Context()))
@@ -40,7 +40,7 @@ func TestALeaderWithStandbysIsNotStuck(t *testing.T) {
 
 // Each call gives up before it has waited for long, but the next comes soon.
 func TestALockIsStuckThoughCallsGiveUp(t *testing.T) {
-	for pause, want := range map[time.Duration]string{time.Second: "a looks stuck\n", 6 * time.Second: "Nothing looks stuck\n"} {
+	for pause, want := range map[time.Duration]string{time.Second: "a looks stuck\n", 6 * time.Second: "Nothing looks stuck in this process\n"} {
 		t.Run(fmt.Sprint(pause), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				page := lockpage.New()
@@ -80,7 +80,7 @@ func TestAStuckLockIsFoundAmongManyWithLongerWaits(t *testing.T) {
 		time.Sleep(11 * time.Second)
 		got := read(t, page, "")
 		assert.Contains(t, got, "a looks stuck\n")
-		assert.Contains(t, got, "All locks | 1 held | 1 | 30 s | ", "the longest wait of all")
+		assert.Contains(t, got, "All locks | at least 1 held | 1 | 30 s | ", "the longest wait of all")
 		time.Sleep(time.Hour)
 		require.NoError(t, locks.Close(t.Context()))
 	})
@@ -99,7 +99,7 @@ func TestHoldsThatWereCutShortAreNotUsual(t *testing.T) {
 			go guard.Do(t.Context(), locks.Name("a"), func(context.Context) error { time.Sleep(time.Hour); return nil })
 		}
 		time.Sleep(time.Minute)
-		assert.Contains(t, read(t, page, ""), "Nothing looks stuck\n")
+		assert.Contains(t, read(t, page, ""), "a has waiters\n")
 		time.Sleep(2 * time.Hour)
 		require.NoError(t, locks.Close(t.Context()))
 	})

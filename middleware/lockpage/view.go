@@ -7,15 +7,13 @@ import (
 	"strings"
 	"time"
 	"unicode"
-
-	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
 // view is what the template writes.
 type view struct {
 	Self    string
 	Service string
-	Silent  bool // the service does not answer
+	Silent  bool // the service does not answer, or refuses the page
 	Clock   string
 	Find    string
 	One     bool // the page is about one lock
@@ -32,21 +30,9 @@ type view struct {
 type list struct {
 	What, More string
 	Bare       bool // work ran on without its lock
+	Local      bool // The page knows only the waiters of this process.
 	All        *row
 	Rows       []row
-}
-
-// row is a lock in the list. Two rows that look alike are equal.
-type row struct {
-	Key     string
-	Name    name
-	By, For string // the holder, and for how long
-	State   string // if nobody holds it, or too many in turns
-	Bad     bool
-	Waiting string
-	Longest string
-	Picture picture
-	Same    bool // the browser has it already
 }
 
 type lossRow struct {
@@ -80,7 +66,7 @@ func nameOf(s string) name {
 // show turns a snapshot into what is to be seen.
 func show(s snapshot, q query) view {
 	v := view{Self: visible(s.self), Clock: s.now.UTC().Format("15:04:05"), Find: q.part, Footer: footer(&s)}
-	v.Service, v.Silent = s.service.say()
+	v.Service, v.Silent = s.service.say(s.now)
 	if s.one != nil {
 		v.One, v.Story = true, tellOne(&s, s.one)
 		if s.jobs.one != nil {
@@ -101,12 +87,14 @@ func show(s snapshot, q query) view {
 	return v
 }
 
-func (s service) say() (text string, silent bool) {
+func (s service) say(now time.Time) (text string, isBad bool) {
 	switch {
 	case !s.known:
 		return "", false
 	case s.failed > 0:
-		return "Lock store does not answer", true
+		return "Lock store does not answer, since " + clock(s.since, now), true
+	case s.err != nil:
+		return "Lock store answers in " + brief(s.took) + ", with an error", true
 	}
 	return "Lock store answers in " + brief(s.took), false
 }
@@ -114,7 +102,7 @@ func (s service) say() (text string, silent bool) {
 // list makes the rows. Locks that are held by calls that wait for the lock of the headline are
 // part of its story already.
 func (s *snapshot) list(q query) *list {
-	t := &list{What: fmt.Sprintf("%s held or used in the last 5 minutes", number(s.known))}
+	t := &list{What: fmt.Sprintf("%s held or used in the last 5 minutes", number(s.known)), Local: s.doubt.isLasting()}
 	troubled := ""
 	if found := troubles(s); len(found) > 0 && found[0].lock != nil {
 		troubled = found[0].lock.name
@@ -123,7 +111,7 @@ func (s *snapshot) list(q query) *list {
 	for i := range s.locks {
 		l := &s.locks[i]
 		most = max(most, l.longest)
-		if q.part == "" && l.behind != "" && l.behind == troubled && l.waiting == 0 {
+		if q.part == "" && l.behind != "" && l.behind == troubled && l.waiting+len(l.queue) == 0 {
 			behind++
 			continue
 		}
@@ -133,11 +121,14 @@ func (s *snapshot) list(q query) *list {
 	}
 	switch {
 	case q.part != "":
-		t.What = fmt.Sprintf("%s with “%s” in the name", number(s.known), visible(q.part))
+		t.What = fmt.Sprintf("%s with “%s” in the name", number(s.found), visible(q.part))
 	case s.known > len(s.locks):
 		t.What = fmt.Sprintf("the %d with most waiting, of %s", len(s.locks), number(s.known))
 		t.More = number(s.known-len(s.locks)) + " more had less waiting. Find one by its name, above."
 		t.All = &row{State: number(s.held) + " held", Waiting: some(s.waiting), Longest: longest(most), Picture: drawAll(s.all)}
+		if s.doubt != "" {
+			t.All.State = "at least " + t.All.State
+		}
 	case s.service.down() && !s.service.seen.IsZero():
 		t.What = "as known here; other processes as of " + clock(s.service.seen, s.now)
 	}
@@ -146,48 +137,6 @@ func (s *snapshot) list(q query) *list {
 			number(behind), plural(behind, "lock is", "locks are"), visible(troubled), t.More))
 	}
 	return t
-}
-
-func (l *seen) row(s *snapshot) row {
-	r := row{
-		Key: key(l.name), Name: nameOf(l.name), Waiting: some(l.waiting), Longest: longest(l.longest),
-		Bad: l.trouble(s.now) != fine, Picture: l.draw(s.now, s.losses),
-	}
-	r.By, r.For, r.State = l.state(s.now)
-	run := l.currentRun()
-	if text := runSummary(run, s.now); text != "" {
-		r.By, r.For, r.State, r.Bad = "", "", text, run.State != runs.Succeeded
-	}
-	return r
-}
-
-// state says who holds the lock and for how long, or what else is to be said. Whoever holds it
-// for less than a second is not worth a name.
-func (l *seen) state(now time.Time) (by, length, other string) {
-	held, g := l.holder.heldFor(now), l.holder
-	switch {
-	case g != nil && g.cached:
-		return "", "", "cached result, free in " + brief(g.until.Sub(now))
-	case g != nil && g.rests:
-		return "", "", "cool-down, free in " + brief(g.until.Sub(now))
-	case (g == nil && l.free < time.Second || held > 0 && held < time.Second) && l.each > 0:
-		return "", "", "in turns, " + brief(l.each) + " each"
-	case g != nil && held > 0:
-		return g.label(), brief(held), ""
-	case g != nil:
-		return g.label(), "", ""
-	case l.free >= time.Second:
-		return "", "", "free for " + brief(l.free)
-	}
-	return "", "", "free"
-}
-
-// label names a holder inside a sentence.
-func (g *grant) label() string {
-	if g.here || g.foreign || g.by == "" {
-		return strings.ToLower(holderName(g)[:1]) + holderName(g)[1:]
-	}
-	return visible(g.by)
 }
 
 // key tells rows apart in the browser.

@@ -75,6 +75,30 @@ func plural(n int, one, many string) string {
 	return many
 }
 
+// firstOf lists the first three of some things, and counts the others.
+func firstOf[T any](all []T, name func(T) string) string {
+	const few = 3
+	var names []string
+	for _, one := range all[:min(len(all), few)] {
+		names = append(names, name(one))
+	}
+	if more := len(all) - few; more > 0 {
+		names = append(names, number(more)+" more")
+	}
+	if n := len(names); n > 1 {
+		return strings.Join(names[:n-1], ", ") + " and " + names[n-1]
+	}
+	return strings.Join(names, "")
+}
+
+// atLeast writes a lower bound for a table, or nothing if it is too short to say anything.
+func atLeast(d time.Duration) string {
+	if d < time.Second {
+		return ""
+	}
+	return "≥\u00a0" + brief(d)
+}
+
 // percent writes a share, with a decimal below one percent.
 func percent(part, all uint32) string {
 	switch share := 100 * float64(part) / float64(max(all, 1)); {
