@@ -220,3 +220,16 @@ func TestALeaderIgnoresWaitBy(t *testing.T) {
 		assert.Len(t, seen.calls, 1, "it kept its position")
 	})
 }
+
+func TestObserversCanTellTheCallsOfLead(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		seen := &recorder{}
+		n := newGuard(t, newFaults(), guard.Observe(seen)).Name("leader")
+		work := func(context.Context) error { return nil }
+		require.NoError(t, guard.Lead(t.Context(), n, work))
+		require.NoError(t, guard.Do(t.Context(), n, work))
+		require.Len(t, seen.calls, 2)
+		assert.True(t, seen.calls[0].Leads)
+		assert.False(t, seen.calls[1].Leads)
+	})
+}

@@ -139,7 +139,7 @@ func silent(err error) bool {
 func (ls *looks) inspect(ctx context.Context, name string) {
 	ctx, cancel := context.WithTimeout(ctx, lookLimit)
 	defer cancel()
-	a := ls.survey.answers[name]
+	a := ls.survey.answer(name)
 	a.tried = time.Now()
 	holders, queue, err := ls.store.Inspect(ctx, name)
 	a.err = err

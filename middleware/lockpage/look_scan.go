@@ -55,20 +55,20 @@ func (ls *looks) scanIfDue(ctx context.Context) {
 		return holders < maxScan
 	})
 	ls.scans.finished(began, holders, maxLockPause)
+	v.answers = v.afterScan(listed, err != nil)
 	v.scan = lockScan{at: began, err: err, tooMany: holders >= maxScan}
-	v.answers = v.afterScan(listed)
 }
 
 // afterScan returns the answers for the listed locks, and the earlier ones that still say more than the scan.
-func (v *survey) afterScan(listed map[string][]*holder) map[string]answer {
+func (v *survey) afterScan(listed map[string][]*holder, hasFailed bool) map[string]answer {
 	next := make(map[string]answer, len(listed))
 	for name, holders := range listed {
-		next[name] = v.answers[name].withHolders(holders, holders[0].seen)
+		next[name] = v.answer(name).withHolders(holders, holders[0].seen)
 	}
 	for name, a := range v.answers {
 		_, isListed := listed[name]
 		isNewlyTaken := isListed && !a.isTaken()
-		wasMissed := v.scan.err != nil && !isListed && a.isTaken()
+		wasMissed := hasFailed && !isListed && a.isTaken()
 		switch {
 		case v.isInspected(a) && !isNewlyTaken: // A scan has no queue, and may have only one of several holders.
 			next[name] = a

@@ -124,3 +124,18 @@ func TestAHolderIsNotShownAsWaitingForItsDetachedTask(t *testing.T) {
 		})
 	}
 }
+
+func TestAStuckLockShowsItsHistory(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		time.Sleep(time.Second)
+		learn(t, f.here.Name("a"), time.Second)
+		f.hold(f.replica("pod-1").Name("a"))
+		f.hold(f.here.Name("a"))
+		time.Sleep(time.Minute)
+		got := read(t, f.page, "name=a")
+		assert.Contains(t, got, "a looks stuck\n")
+		assert.Contains(t, got, "Median hold1 s")
+		assert.Equal(t, 5, strings.Count(got, "call | &lt;0.1 ms | 1 s | "))
+		assert.Contains(t, got, "call | 1 min |  | ")
+	})
+}
