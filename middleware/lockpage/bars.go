@@ -69,8 +69,12 @@ func restOfLine(l *seen) string {
 	if more := l.waiting - min(len(l.waits), maxBars-1); more > 0 {
 		parts = append(parts, "and "+number(more)+" more "+plural(more, "call", "calls")+" of this process")
 	}
-	if len(l.queue) > 0 {
+	switch {
+	case len(l.queue) == 0:
+	case l.waiting > 0:
 		parts = append(parts, "then "+l.others())
+	default:
+		parts = append(parts, "in the queue: "+l.others())
 	}
 	if len(parts) == 0 {
 		return ""

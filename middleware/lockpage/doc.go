@@ -7,21 +7,40 @@
 // The page begins with one sentence: which lock looks stuck, whose work goes on
 // without its lock, which job needs attention, or that nobody waits.
 // Below it are the locks of the last five
-// minutes, and one lock in detail behind each name. Nothing on it changes a lock.
-// It shows the command that does.
+// minutes, and one lock in detail behind each name. A search changes only these lists.
+// Nothing on the page changes a lock. It shows the command that does.
+//
+// # What the page knows
+//
+// The page observes the calls of this process, and asks the store about other processes. What it has not
+// learned recently it shows as not known, with the reason. So a lock is free only if the store has said so.
+//
+// "Nobody waits" needs a complete search of the store, and the queue of each held lock from the last 6 seconds.
+// Otherwise the headline ends with "in this process". That is always so without [Store], with [HideNames], with
+// more than 192 held locks, and if the search takes over a second. A lock that another process takes
+// shows after the next search, which is within half a minute.
+//
+// The store's queue has one entry for a process, and does not say since when. The page therefore gives
+// the time since it first saw the entry, as "at least". It does not see calls of other processes that wait
+// without an entry, such as those behind a holder in their own process.
 //
 // # When a lock looks stuck
 //
-// Somebody has waited for 10 seconds, and the holder has had the lock 20 times as long as is
-// usual. The page learns what is usual from five holds in this process: of the lock, or else of
-// its class. Before that nothing looks stuck, for a leader holds for hours while others stand by.
-// A lease of another process never looks stuck if the store does not report its age.
+// A call or a queued process has waited for 10 seconds, and the holder has had the lock 20 times as long as is
+// usual. Of several holders the newest counts. If the store does not report the age of a hold, it counts
+// from when the page first saw it. The page learns what is usual from five holds in this process: of the lock,
+// or else of its class. Until it can judge a lock, the headline says that the lock "has waiters", without an alarm.
+//
+// A standby of [guard.Lead] in this process is no waiting call, and its lock never looks stuck. The store's queue
+// cannot tell standbys from other waiters. So on the page of a process that does not call Lead, a leader's lock
+// has waiters, and it looks stuck if that process holds other locks of its class only briefly.
 //
 // # Jobs
 //
 // With [Store] the page lists the jobs of package job, each with a strip of its last 20 runs. Those
 // that are not healthy come first, and make the headline unless a lock or the store is in trouble.
 // The table has 50 rows, and the search finds the others. A job's name leads to its history.
+// A job that runs again after a failure still needs attention, and shows that failure.
 //
 // For a job of guard.OncePer the page shows who ran it last, when, and whether that run is
 // running, has succeeded or has failed, with its error. A run is shown as dead if it has not
@@ -42,9 +61,12 @@
 // # What it costs
 //
 // A call costs an allocation and about half a microsecond. 10,000 locks take 7 MB besides
-// their names; then one that was idle for long is forgotten. The store is asked only while
-// somebody looks at the page. To find jobs, job.List has the store search its saved values: every
-// 5 seconds in a small store, and every 1 to 5 minutes with 10,000 jobs. All viewers share that scan.
+// their names; then one that was idle for long is forgotten.
+//
+// The store is asked only while somebody looks at the page, and all viewers share the answers. Every 2 seconds the
+// page inspects up to 64 locks in turn. It searches the store for held locks every 5 to 30 seconds, depending on what
+// that costs. To find jobs, job.List has the store search its saved values: every 5 seconds in a small store or
+// after a failure, and every 1 to 5 minutes with 10,000 jobs.
 //
 // # Commands
 //

@@ -34,7 +34,7 @@ func TestQueuedProcessesMakeALockLookStuck(t *testing.T) {
 				assert.Contains(t, got, "account/8 looks stuck\n")
 				assert.Contains(t, got, name+" has held it for 1 min 10 s; 1 s is usual. 2 other processes are queued, the longest for at least 10 s.")
 				assert.Contains(t, got, "Longest waitAt least 10 s")
-				assert.Contains(t, got, "then pod-2 and pod-3.")
+				assert.Contains(t, got, "in the queue: pod-2 and pod-3.")
 				assert.Contains(t, got, " | 2 queued | ≥ 10 s | ")
 			})
 		})

@@ -123,7 +123,7 @@ func (l *seen) queueSentence(now time.Time, name string) []word {
 	if n == 0 {
 		return nil
 	}
-	text, bold := " * "+plural(n, "is", "are")+" queued", []string{number(n) + plural(n, " other process", " other processes")}
+	text, bold := " * "+plural(n, "is", "are")+" queued", []string{number(n) + "\u00a0" + plural(n, "other process", "other processes")}
 	if name != "" {
 		text, bold = text+" for *", append(bold, visible(name))
 	}

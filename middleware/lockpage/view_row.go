@@ -3,6 +3,7 @@ package lockpage
 import (
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
@@ -21,6 +22,9 @@ type row struct {
 	Same    bool // the browser has it already
 }
 
+// IsLong reports whether State may be cut off, and so needs a tooltip.
+func (r row) IsLong() bool { return utf8.RuneCountInString(r.State) > 28 }
+
 func (l *seen) row(s *snapshot) row {
 	trouble, _ := l.judge(s.now)
 	r := row{
@@ -32,8 +36,10 @@ func (l *seen) row(s *snapshot) row {
 	switch {
 	case len(l.queue) > 0:
 		r.Queued = number(len(l.queue)) + " queued"
+	case isQueueUnknown && l.waiting > 0:
+		r.Waiting = "≥\u00a0" + r.Waiting
 	case isQueueUnknown && mayHaveQueue:
-		r.Queued = "?"
+		r.Waiting = "?"
 	}
 	if waited := l.queuedFor(s.now); l.queueWaits() && waited > max(l.longest, time.Second) {
 		r.Longest = atLeast(waited)

@@ -76,7 +76,7 @@ func TestUpdatesLeaveFocusAndSelectionAlone(t *testing.T) {
 	})
 	b.sees(`!!document.querySelector('.locks [title=second]') && !!document.querySelector('.loss [title=third]')`)
 	assert.Equal(t, "first", eval[string](b, `document.activeElement.title`))
-	assert.Equal(t, "Nobody waits", eval[string](b, `getSelection().toString()`))
+	assert.Equal(t, "Nobody waits in this process", eval[string](b, `getSelection().toString()`))
 	assert.Equal(t, "first", eval[string](b, `document.querySelector('.locks tbody .name').title`), "rows stay while one has the focus")
 }
 
@@ -129,7 +129,7 @@ func TestAHiddenTabHasNoStream(t *testing.T) {
 func TestTheTabSaysWhenTheProcessIsGone(t *testing.T) {
 	s := live(t)
 	b := open(t, look{width: 1280, height: 900}, s.URL)
-	b.sees(`document.querySelector('h1').textContent === 'No lock yet'`)
+	b.sees(`document.querySelector('h1').textContent === 'No lock yet in this process'`)
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	require.NoError(t, s.Config.Shutdown(ctx), "an open tab does not keep a server from ending")
@@ -149,9 +149,9 @@ func TestARealLockGetsStuckAndFreeAgain(t *testing.T) {
 	go func() {
 		done <- guard.Do(t.Context(), s.locks.Name("stock"), func(context.Context) error { return nil })
 	}()
-	b.sees(`document.querySelector('h1').textContent === 'Nothing looks stuck'`)
+	b.sees(`document.querySelector('h1').textContent === 'Nothing looks stuck in this process'`)
 	b.sees(`document.querySelector('h1').textContent === 'stock looks stuck'`)
 	close(free)
 	require.NoError(t, <-done)
-	b.sees(`document.querySelector('h1').textContent === 'Nobody waits'`)
+	b.sees(`document.querySelector('h1').textContent === 'Nobody waits in this process'`)
 }

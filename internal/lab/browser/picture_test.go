@@ -47,7 +47,7 @@ func TestPictures(t *testing.T) {
 	require.NoError(t, os.WriteFile(golden, []byte(shown), 0o644))
 	url := serve(t, html)
 	for name, dark := range map[string]bool{"light": false, "dark": true} {
-		b := open(t, look{width: 960, height: 740, scale: 2, dark: dark}, url)
+		b := open(t, look{width: 960, height: 725, scale: 2, dark: dark}, url)
 		require.NoError(t, os.WriteFile("../../../middleware/lockpage/"+name+".png", small(t, b.picture()), 0o644))
 	}
 }

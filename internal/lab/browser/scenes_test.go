@@ -32,6 +32,10 @@ var scenes = []struct {
 	{"down", "", down},
 	{"loop", "", loop},
 	{"lock", "name=stock/sku-1042", oneLock},
+	{"stuck-lock", "name=stock/sku-2217", stuck},
+	{"down-lock", "name=scheduler/leader", down},
+	{"started", "", started},
+	{"shared", "name=partner-api/acme", shared},
 	{"hostile", "", hostile},
 	{"long", "q=" + longWord, longNames},
 	{"jobs", "", jobs},
@@ -72,6 +76,35 @@ func stuck(t *testing.T, query string) string {
 		}
 		w.hold(w.process("checkout-b21a:1"), "stock/sku-2217", 5*time.Minute, 0)
 		w.hold(w.process("checkout-c9d0:1"), "stock/sku-2217", 4*time.Minute, 0)
+	})
+}
+
+// started: the process of the page is new, and others have long been queued for a lock.
+func started(t *testing.T, query string) string {
+	t.Helper()
+	return play(t, 15*time.Minute, query, func(w *world) {
+		w.hold(w.process("inventory-sync-5d9f:1"), "stock/sku-2217", 14*time.Minute, time.Hour)
+		for i := range 12 {
+			w.hold(w.process(fmt.Sprintf("checkout-%04x:1", 4099*i)), "stock/sku-2217", 10*time.Minute-time.Duration(i)*time.Second, 0)
+		}
+	})
+}
+
+// shared: ten processes hold all permits of a semaphore, and two more wait.
+func shared(t *testing.T, query string) string {
+	t.Helper()
+	return play(t, time.Hour, query, func(w *world) {
+		store := memstore.New()
+		w.page = lockpage.New(lockpage.Store(store))
+		for i := range 12 {
+			opts := []guard.Option{guard.AtMost(10), guard.Label(fmt.Sprintf("checkout-%04x:1", 4099*i))}
+			if i%10 == 1 {
+				opts = append(opts, guard.Observe(w.page))
+			}
+			locks, err := guard.New(store, opts...)
+			require.NoError(t, err)
+			w.hold(locks, "partner-api/acme", time.Duration(60-4*i)*time.Second, time.Hour)
+		}
 	})
 }
 

@@ -75,7 +75,7 @@ func TestErrorsKeepTheirLineBreaksAndStayText(t *testing.T) {
 }
 
 func TestALongNameInTheHeadlineFitsAPhone(t *testing.T) {
-	b := open(t, look{width: 390, height: 860}, serve(t, scheduled(t, "q=tenant")))
+	b := open(t, look{width: 390, height: 860}, serve(t, scheduled(t, "name=tenant/"+strings.Repeat("0123456789", 8))))
 	assert.Contains(t, eval[string](b, `document.querySelector('h1').innerText`), "789 is overdue")
 	assert.Empty(t, eval[[]string](b, cutOff))
 }
