@@ -1,6 +1,7 @@
 package redisstore
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"time"
@@ -165,6 +166,22 @@ func (ws *wakes) denied() bool {
 		}
 	}
 	return false
+}
+
+// Polls reports whether the server refuses subscriptions, so that waiters poll; see [guard.Store]. It tries one on a
+// connection of its own, and returns false if that gets no answer.
+func (s *Store) Polls(ctx context.Context) bool {
+	channel := s.wakes.channel(s.lanes.Tag(s.lanes.Node("holdfast")))
+	_, err := await(ctx, func(ctx context.Context) (any, error) {
+		ctx = lane.ForSubscription(ctx)
+		ps := s.lanes.Subscription(channel)
+		defer ps.Close()
+		if err := ps.Subscribe(ctx, channel); err != nil {
+			return nil, err
+		}
+		return ps.ReceiveTimeout(ctx, storekit.CallLimit)
+	})
+	return isDenial(err)
 }
 
 // over reports whether err ends the subscription: it was closed, or the server

@@ -1,12 +1,16 @@
 package redlock
 
 import (
+	"context"
 	"math"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/optional"
 )
 
@@ -39,6 +43,25 @@ func (q *quorum) Failovers() (sum int) {
 		}
 	}
 	return sum
+}
+
+// Polls reports whether too few nodes let a waiter queue, see [guard.Store].
+func (q *quorum) Polls(ctx context.Context) bool {
+	if slices.ContainsFunc(q.nodes, func(n *node) bool { return n.notifier == nil }) {
+		return true
+	}
+	var refusing atomic.Int64
+	var asked sync.WaitGroup
+	for _, n := range q.nodes {
+		asked.Go(func() {
+			defer storekit.Recover(panicked, new(error))
+			if store, ok := guard.As[optional.Poller](n.Store); ok && store.Polls(ctx) {
+				refusing.Add(1)
+			}
+		})
+	}
+	asked.Wait()
+	return len(q.nodes)-int(refusing.Load()) < q.need
 }
 
 // mostRounds is how often the slowest request asks the nodes: a holder's Load that repairs and seals the value.

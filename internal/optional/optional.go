@@ -3,6 +3,7 @@
 package optional
 
 import (
+	"context"
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
@@ -17,6 +18,7 @@ type All interface {
 	SilenceAdviser
 	RequestLimiter
 	FailoverCounter
+	Poller
 	CommandTargeter
 	BreakCommander
 }
@@ -50,6 +52,11 @@ type RequestLimiter interface {
 // FailoverCounter says how often the store has moved to another primary. Other stores count as 0.
 type FailoverCounter interface {
 	Failovers() int
+}
+
+// Poller reports whether waiters are known to poll, and so are missing from the store's queue. Other stores count as false.
+type Poller interface {
+	Polls(ctx context.Context) bool
 }
 
 // CommandTargeter says how the holdfast command reaches the store, or returns an empty kind. The URLs are left out if they

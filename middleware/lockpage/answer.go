@@ -1,6 +1,7 @@
 package lockpage
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -18,6 +19,8 @@ type answer struct {
 
 	inspected time.Time // The queue is that of this time. It is zero if only a scan has shown the holders.
 	queue     []queued
+	wanted    time.Time // Some process has been in the queue since this time, apart from short breaks.
+	vacated   time.Time // The queue has been empty since this time. It is zero while somebody is in it.
 	tried     time.Time // The last inspection was sent then.
 	err       error     // of that inspection
 
@@ -28,8 +31,8 @@ type answer struct {
 
 // queued is an entry in the store's queue, which stands for a process.
 type queued struct {
-	label string
-	first time.Time // The page has seen it there since this time.
+	label       string
+	first, last time.Time // The page has seen it there between these times.
 }
 
 func (a answer) isTaken() bool  { return len(a.holders) > 0 || len(a.queue) > 0 }
@@ -91,11 +94,25 @@ func (a answer) withInspection(states, queue []guard.State, at time.Time) answer
 	}
 	a.inspected, a.queue = at, make([]queued, len(queue))
 	for i, s := range queue {
-		a.queue[i] = queued{label: s.Holder, first: at}
+		a.queue[i] = queued{label: s.Holder, first: at, last: at}
 		if times := before[s.Holder]; len(times) > 0 {
 			a.queue[i].first, before[s.Holder] = times[0], times[1:]
 		}
 	}
+	return a.withDemand(at)
+}
+
+// withDemand notes whether anybody is in the queue. Processes that give up and are followed by others wait as one.
+func (a answer) withDemand(at time.Time) answer {
+	if len(a.queue) == 0 {
+		a.vacated = cmp.Or(a.vacated, at)
+		return a
+	}
+	hadBreak := !a.vacated.IsZero() && at.Sub(a.vacated) > retryPause
+	if a.wanted.IsZero() || hadBreak {
+		a.wanted = at
+	}
+	a.vacated = time.Time{}
 	return a
 }
 

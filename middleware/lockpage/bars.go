@@ -84,7 +84,11 @@ func restOfLine(l *seen) string {
 
 // others names the first of the other processes in the queue.
 func (l *seen) others() string {
-	return firstOf(l.queue, func(q queued) string { return cmp.Or(visible(q.label), "another process") })
+	var labels []string
+	for _, q := range l.queue {
+		labels = append(labels, cmp.Or(visible(q.label), "another process"))
+	}
+	return firstOf(labels)
 }
 
 // leaseBars shows when the leases of this process end unless the service comes back.

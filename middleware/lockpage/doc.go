@@ -17,23 +17,25 @@
 //
 // "Nobody waits" needs a complete search of the store, and the queue of each held lock from the last 6 seconds.
 // Otherwise the headline ends with "in this process". That is always so without [Store], with [HideNames], with
-// more than 192 held locks, and if the search takes over a second. A lock that another process takes
-// shows after the next search, which is within half a minute.
+// more than 192 held locks, if the search takes over a second, and if waiters poll, as on Redis without
+// pub/sub rights. A lock that another process takes shows after the next search, which is within half a minute.
 //
-// The store's queue has one entry for a process, and does not say since when. The page therefore gives
-// the time since it first saw the entry, as "at least". It does not see calls of other processes that wait
-// without an entry, such as those behind a holder in their own process.
+// The store's queue has one entry for a process, and does not say since when. The page therefore gives the time since
+// it first saw the process there, as "at least", even if nobody has looked in between. It cannot see calls of other
+// processes that have no entry: those behind a holder in their own process, those that cannot reach the store or
+// wait out its restart grace, and those that poll although this process can queue.
 //
 // # When a lock looks stuck
 //
 // A call or a queued process has waited for 10 seconds, and the holder has had the lock 20 times as long as is
 // usual. Of several holders the newest counts. If the store does not report the age of a hold, it counts
-// from when the page first saw it. The page learns what is usual from five holds in this process: of the lock,
-// or else of its class. Until it can judge a lock, the headline says that the lock "has waiters", without an alarm.
+// from when the page first saw it. The page learns what is usual from five holds in this process: of the lock, or
+// else of its class if this process has used the lock. Until it can judge a lock, the headline says that the lock
+// "has waiters", without an alarm.
 //
 // A standby of [guard.Lead] in this process is no waiting call, and its lock never looks stuck. The store's queue
 // cannot tell standbys from other waiters. So on the page of a process that does not call Lead, a leader's lock
-// has waiters, and it looks stuck if that process holds other locks of its class only briefly.
+// has waiters for as long as others stand by.
 //
 // # Jobs
 //

@@ -21,6 +21,7 @@ type survey struct {
 	blind       doubt     // It says why the page asks about no lock at all.
 	at          time.Time // The last look began then.
 	service     service
+	polls       bool // Waiters do not queue at this store.
 	scan        lockScan
 	answers     map[string]answer // It is never modified once a viewer has it.
 	uninspected int               // The last look has left the queues of this many held locks unknown.
@@ -47,7 +48,7 @@ func (v *survey) aboutStore() doubt {
 
 // aboutAll returns why a process may wait for some lock without the page knowing it.
 func (v *survey) aboutAll() doubt {
-	if d := cmp.Or(v.aboutStore(), v.aboutScan()); d != "" {
+	if d := cmp.Or(v.aboutStore(), v.aboutScan(), v.aboutQueuing()); d != "" {
 		return d
 	}
 	if n := v.uninspected; n > 0 {
@@ -55,6 +56,20 @@ func (v *survey) aboutAll() doubt {
 	}
 	return ""
 }
+
+// aboutQueuing returns why a process that waits may be missing from a queue that was inspected.
+func (v *survey) aboutQueuing() doubt {
+	if v.polls {
+		return "on this store waiters poll instead of queuing"
+	}
+	if v.at.Sub(v.service.back) < recent { // Their entries have expired in the outage.
+		return "the lock store has only just come back"
+	}
+	return ""
+}
+
+// aboutWaiters returns why other processes may wait for a lock without the page knowing it.
+func (v *survey) aboutWaiters(name string) doubt { return cmp.Or(v.aboutQueue(name), v.aboutQueuing()) }
 
 // aboutScan returns why a held lock may be missing from the answers.
 func (v *survey) aboutScan() doubt {
@@ -111,7 +126,7 @@ func (v *survey) answer(name string) answer {
 // reason returns the text of a store's error.
 func reason(err error) string {
 	if !errors.Is(err, guard.ErrUnavailable) && errors.Is(err, context.DeadlineExceeded) {
-		return "no answer within " + brief(lookLimit)
+		return "no answer in time"
 	}
 	return visibleLines(strings.TrimPrefix(err.Error(), guard.ErrUnavailable.Error()+": "))
 }

@@ -20,16 +20,51 @@ func TestAStoreThatHangsDoesNotAnswer(t *testing.T) {
 		f.link.freeze()
 		html := ask(f.page, "").Body.String()
 		assert.Contains(t, html, "Lock store does not answer, since 00:00:10")
-		assert.Contains(t, html, "Nobody waits in this process")
+		assert.Contains(t, html, `<h1 aria-live="polite">The lock store does not answer</h1>`, "one lost answer is no alarm")
 		assert.NotContains(t, html, "answers in")
 
 		got := f.watch("", 5*time.Second)
 		assert.Contains(t, got, "The lock store does not answer\n")
 		assert.Contains(t, got, "It has been silent for at least 7 s, since 00:00:10.")
-		assert.Contains(t, got, "no answer within 1 s")
+		assert.Contains(t, got, "no answer in time")
+		_, isAlarm := headlineOf(f.page, "")
+		assert.True(t, isAlarm)
 
 		f.link.before = nil
-		assert.Contains(t, f.watch("", 2*time.Second), "Nobody waits\n")
+		assert.Contains(t, f.watch("", 2*time.Second), "Whether anybody else waits is not known: the lock store has only just come back.")
+		assert.Contains(t, f.watch("", 6*time.Second), "Nobody waits\n")
+	})
+}
+
+// A request that is cut off takes its new connection with it, so the same limit would fail for ever.
+func TestASlowConnectionRaisesNoAlarm(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.link.before = func(ctx context.Context, _, _ string) error {
+			select {
+			case <-ctx.Done():
+			case <-time.After(1500 * time.Millisecond):
+				f.link.before = nil
+			}
+			return ctx.Err()
+		}
+		for range 10 {
+			_, isAlarm := headlineOf(f.page, "")
+			assert.False(t, isAlarm)
+			time.Sleep(time.Second)
+		}
+		assert.Equal(t, "No lock yet", f.headline())
+	})
+}
+
+func TestALockThatIsTakenBetweenTheProbeAndTheScanIsInspected(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.link.before = func(_ context.Context, operation, _ string) error {
+			if operation == "List" {
+				f.hold(f.replica("pod-1").Name("holdfast")) // The probe has asked about this name.
+			}
+			return nil
+		}
+		assert.Equal(t, "Nobody waits", f.headline())
 	})
 }
 

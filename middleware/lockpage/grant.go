@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/guard"
 )
 
 // grant is what is known of a holder.
@@ -109,6 +110,7 @@ func (r *record) holdingOf(l *lock, now time.Time, v *survey) (h holding) {
 	}
 	here := len(h.holders)
 	if here > 0 && !isShared {
+		h.holders = h.holders[here-1:] // In a handoff, the next call can begin before the last one has reported its end.
 		return h
 	}
 	a := v.answer(l.name)
@@ -118,7 +120,7 @@ func (r *record) holdingOf(l *lock, now time.Time, v *survey) (h holding) {
 	elsewhere := a.holders
 	switch {
 	case a.isShared() && h.doubt == "":
-		elsewhere = r.withoutOwn(l, a)
+		elsewhere = l.withoutOwn(a)
 	case here > 0:
 		elsewhere, h.doubt = nil, ""
 	case l.elsewhere != nil && (isOutdated || l.elsewhere.seen.After(a.at)):
@@ -132,7 +134,8 @@ func (r *record) holdingOf(l *lock, now time.Time, v *survey) (h holding) {
 	for _, other := range elsewhere {
 		// A lease that the store has shown recently, or that still keeps a call waiting, has been renewed.
 		isRenewed := isWanted || h.doubt == "" && !other.Rests
-		if isRenewed || !other.hasExpired(now) {
+		mayStand := isRenewed || !other.hasExpired(now)
+		if mayStand && !r.isLeftover(other, l) {
 			h.holders = append(h.holders, other.grant(now))
 		}
 	}
@@ -140,18 +143,32 @@ func (r *record) holdingOf(l *lock, now time.Time, v *survey) (h holding) {
 	return h
 }
 
+// isLeftover reports whether h is the lease of a call of this process that is over: one that the Guard keeps, or
+// whose release was still on its way.
+func (r *record) isLeftover(h *holder, l *lock) bool {
+	if l.released == 0 || h.Rests || h.Holder != r.self {
+		return false
+	}
+	sinceRelease := r.age(h.seen) - l.released
+	if h.Kept {
+		return sinceRelease < guard.KeptTTL
+	}
+	age, isDated := h.HeldFor()
+	beganLater := isDated && age < sinceRelease // A replica with the same label has taken it.
+	return sinceRelease < cleanUp && !beganLater
+}
+
+// cleanUp is how long a Guard may take in the background to release a lease or to leave a queue.
+const cleanUp = time.Second
+
 // withoutOwn returns the shared holders of an answer, less the permits of this process, which its calls know
-// better. Replicas may have the same label, so it leaves out one for each call, unless a call has released
-// its permit after the answer.
-func (r *record) withoutOwn(l *lock, a answer) []*holder {
+// better. Replicas may have the same label, so it leaves out one for each call.
+func (l *lock) withoutOwn(a answer) []*holder {
 	own := map[string]int{}
 	for _, c := range l.calls {
 		if !c.granted.IsZero() {
 			own[c.label]++
 		}
-	}
-	if r.age(a.at) < l.released {
-		own[r.self] = len(a.holders)
 	}
 	var others []*holder
 	for _, h := range a.holders {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/middleware/lockpage"
@@ -45,6 +46,35 @@ func TestWithoutTheStoreASharedLockMayHaveMoreHolders(t *testing.T) {
 		api := f.replica("pod-1", guard.AtMost(5), guard.Observe(page)).Name("api")
 		f.hold(api)
 		f.hold(api)
-		assert.Contains(t, read(t, page, "name=api"), "Shared by 2 holders: this process and this process. Further holders, and the waiters of other processes, are not known")
+		assert.Contains(t, read(t, page, "name=api"), "Shared by 2 holders: this process (2). Further holders, and the waiters of other processes, are not known")
+	})
+}
+
+func TestALeaseThatThisProcessKeepsIsNoOtherHolder(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		learn(t, f.here.With(guard.Keep(time.Second)).Name("a"), time.Millisecond)
+		time.Sleep(10 * time.Millisecond)
+		holders, _, err := f.store.Inspect(t.Context(), "a")
+		require.NoError(t, err)
+		require.Len(t, holders, 1)
+		assert.NotContains(t, read(t, f.page, "name=a"), "Held by")
+	})
+}
+
+func TestAReplicaWithTheSameLabelIsAnotherHolder(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		time.Sleep(time.Second)
+		f.hold(f.here.Name("a"))()
+		time.Sleep(100 * time.Millisecond)
+		f.hold(f.replica("here").Name("a"))
+		time.Sleep(100 * time.Millisecond)
+		assert.Contains(t, read(t, f.page, "name=a"), "Held by here for 100 ms.")
+	})
+}
+
+func TestAnExclusiveLockHasOneHolderDuringAHandoff(t *testing.T) {
+	page := lockpage.New()
+	observe(page, "a", func() {
+		observe(page, "a", func() { assert.Contains(t, read(t, page, "name=a"), "Held by this process") })
 	})
 }

@@ -81,11 +81,13 @@ func (s *seen) judge(now time.Time) (kind, doubt) {
 		return fine, ""
 	case s.elects:
 		return fine, "a leader may hold it for ever"
+	case s.usualInClass > 0:
+		return fine, doubt("its usual hold time is not known yet, but " + brief(s.usualInClass) + " is usual in its class")
 	case s.usual == 0:
 		return fine, "its usual hold time is not known yet"
 	case held < tooLong:
 		return fine, "the store does not report since when it is held"
-	case max(s.wanted, s.queuedFor(now)) < longWait:
+	case max(s.wanted, s.queueWanted) < longWait:
 		return fine, doubt("the page has seen the queue for less than " + brief(longWait))
 	}
 	return stuck, ""

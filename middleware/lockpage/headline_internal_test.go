@@ -62,7 +62,7 @@ func TestHeadline(t *testing.T) {
 		{"same trace, but not for long", snapshot{known: 1, contended: []seen{sameTrace(held("a", 11*s, 10*s-1, s))}, waiting: 1}, "Nothing looks stuck"},
 
 		{"silent service", snapshot{service: silent, contended: []seen{held("a", time.Hour, 50*s, s)}}, "The lock store does not answer, and 1 more"},
-		{"one answer missing", snapshot{used: true, service: service{known: true, failed: 1}, doubt: "silence"}, "Nobody waits in this process"},
+		{"one answer missing", snapshot{used: true, service: service{known: true, failed: 1, err: errors.New("refused")}}, "The lock store does not answer"},
 
 		{"work runs on", snapshot{service: silent, losses: []loss{lostAt(5*s, 5*s, running)}}, "report goes on without its lock, and 1 more"},
 		{"it may take a second to stop", snapshot{used: true, losses: []loss{lostAt(s-1, s-1, running)}}, "Nobody waits"},
@@ -73,7 +73,8 @@ func TestHeadline(t *testing.T) {
 			tc.now = noon
 			st := tell(&tc.snapshot)
 			assert.Equal(t, tc.want, st.Name+st.Says)
-			assert.Equal(t, !strings.HasPrefix(st.Says, "No") && st.Says != " has waiters", st.Alert)
+			isUndecided := st.Says == " has waiters" || tc.service.failed == 1
+			assert.Equal(t, !strings.HasPrefix(st.Says, "No") && !isUndecided, st.Alert)
 		})
 	}
 }
@@ -88,7 +89,7 @@ func text(words []word) string {
 
 func TestStoryOfAStuckLock(t *testing.T) {
 	l := held("stock/1", 14*time.Minute, 13*time.Minute, 85*time.Millisecond)
-	l.waiting, l.blocked, l.queue = 38, 36, []queued{{"b:1", noon}, {"c:1", noon}}
+	l.waiting, l.blocked, l.queue = 38, 36, []queued{{label: "b:1"}, {label: "c:1"}}
 	l.waits[0].inside, l.holder().token = "order/7", 1797476287114208
 	st := tellStuck(&snapshot{now: noon}, &l)
 	assert.Equal(t, "other:1 has held it for 14 min; 85 ms is usual. 38 calls of this process wait, and hold 36 locks meanwhile. "+

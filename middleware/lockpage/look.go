@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/optional"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
@@ -15,19 +16,22 @@ import (
 const (
 	lookEvery  = 2 * time.Second
 	lookLimit  = time.Second            // for one request, or for a scan
+	longProbe  = 3 * time.Second        // for every other probe in an outage
 	batchLimit = 500 * time.Millisecond // A batch of requests starts no further one after this.
 	lookAt     = 64                     // locks of a look
 )
 
 // looks asks the store for what observers are not told. All who watch share the answers.
 type looks struct {
-	store guard.Inspector // nil if there is none
-	saver guard.Saver     // nil if there is none
-	quiet bool            // ask for no names, and find none
+	store  guard.Inspector // nil if there is none
+	saver  guard.Saver     // nil if there is none
+	poller optional.Poller // nil if there is none
+	quiet  bool            // ask for no names, and find none
 
 	mu     sync.Mutex // held while the store is asked
 	next   time.Time  // The next look is due then.
 	scans  pacer
+	polled time.Time // The poller was last asked then.
 	survey survey
 }
 
@@ -45,6 +49,7 @@ type service struct {
 	failed int       // looks in a row
 	err    error
 	seen   time.Time // when it answered last
+	back   time.Time // when it first answered after an outage
 }
 
 func (s service) down() bool { return s.failed >= 2 }
@@ -63,7 +68,7 @@ func (ls *looks) look(ctx context.Context, opened string, local func() inUse) su
 	}
 	if ls.isDue(opened) {
 		ls.survey.answers = maps.Clone(ls.survey.answers)
-		ls.inspect(ctx, opened)
+		ls.inspect(ctx, opened, lookLimit)
 		ls.loadRun(ctx, opened)
 	}
 	return ls.survey
@@ -88,11 +93,22 @@ func (ls *looks) renew(ctx context.Context, local inUse) {
 	v.at = time.Now()
 	ls.probe(ctx, local.urgent)
 	if v.aboutStore() == "" {
+		ls.askPollerIfDue(ctx)
 		ls.scanIfDue(ctx)
 		ls.inspectInTurn(ctx, local)
 		ls.loadRuns(ctx, local.urgent)
 	}
 	ls.next = time.Now().Add(max(lookEvery-time.Since(v.at), lookEvery/2)) // A slow store gets a pause too.
+}
+
+// askPollerIfDue finds out whether waiters queue. That changes only with the store's rights.
+func (ls *looks) askPollerIfDue(ctx context.Context) {
+	if ls.poller == nil || time.Since(ls.polled) < time.Minute {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookLimit)
+	defer cancel()
+	ls.polled, ls.survey.polls = time.Now(), ls.poller.Polls(ctx)
 }
 
 // probe makes the first request of a look, which shows whether the store answers and how fast. It
@@ -105,8 +121,12 @@ func (ls *looks) probe(ctx context.Context, urgent []string) {
 	next := make(map[string]answer, len(ls.survey.answers))
 	maps.Copy(next, ls.survey.answers)
 	ls.survey.answers = next
+	limit := lookLimit
+	if ls.survey.service.failed%2 == 1 { // On a slow link, a new connection alone can take longer.
+		limit = longProbe
+	}
 	sent := time.Now()
-	ls.inspect(ctx, name)
+	ls.inspect(ctx, name, limit)
 	ls.survey.service.answered(sent, next[name].err)
 	if ls.quiet {
 		clear(next)
@@ -116,6 +136,9 @@ func (ls *looks) probe(ctx context.Context, urgent []string) {
 func (s *service) answered(sent time.Time, err error) {
 	s.known, s.took, s.err = true, time.Since(sent), err
 	if !silent(err) {
+		if s.failed > 0 {
+			s.back = time.Now()
+		}
 		s.seen, s.failed = time.Now(), 0
 		return
 	}
@@ -136,8 +159,8 @@ func silent(err error) bool {
 }
 
 // inspect reads the holders and the queue of one lock.
-func (ls *looks) inspect(ctx context.Context, name string) {
-	ctx, cancel := context.WithTimeout(ctx, lookLimit)
+func (ls *looks) inspect(ctx context.Context, name string, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	a := ls.survey.answer(name)
 	a.tried = time.Now()

@@ -13,9 +13,14 @@ import (
 func (ls *looks) inspectInTurn(ctx context.Context, local inUse) {
 	v := &ls.survey
 	all := v.candidates(local)
-	due := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !c.tried.Before(v.at) })
+	due := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool {
+		a := v.answers[c.name]
+		wasProbed := !a.tried.Before(v.at)
+		isOutdatedByScan := a.err == nil && !v.isInspected(a)
+		return wasProbed && !isOutdatedByScan
+	})
 	for name := range batch(inTurn(due)) {
-		ls.inspect(ctx, name)
+		ls.inspect(ctx, name, lookLimit)
 	}
 	v.uninspected = 0
 	for _, c := range all {

@@ -138,7 +138,8 @@ func TestTheServiceDoesNotAnswer(t *testing.T) {
 		locks := newGuard(t, page)
 		go guard.Do(t.Context(), locks.Name("a"), func(context.Context) error { time.Sleep(10 * time.Second); return nil })
 		synctest.Wait()
-		assert.Contains(t, read(t, page, ""), "Nobody waits in this process\n", "once may be chance")
+		_, isAlarm := headlineOf(page, "")
+		assert.False(t, isAlarm, "once may be chance")
 		time.Sleep(4 * time.Second)
 		got := read(t, page, "")
 		assert.Contains(t, got, "The lock store does not answer\n")
@@ -146,7 +147,7 @@ func TestTheServiceDoesNotAnswer(t *testing.T) {
 		assert.Contains(t, got, "a | 25 s | ")
 		store.err = nil
 		time.Sleep(2 * time.Second)
-		assert.Contains(t, read(t, page, ""), "Nobody waits\n")
+		assert.Contains(t, read(t, page, ""), "Nobody waits in this process\n")
 		time.Sleep(time.Minute)
 		require.NoError(t, locks.Close(t.Context()))
 	})
@@ -175,7 +176,9 @@ func TestTwoFailuresWithHoursBetweenAreNotInARow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		page := lockpage.New(lockpage.Store(&known{Store: memstore.New(), err: guard.ErrUnavailable}))
 		for range 2 {
-			assert.Contains(t, read(t, page, ""), "No lock yet")
+			headline, isAlarm := headlineOf(page, "")
+			assert.Equal(t, "The lock store does not answer", headline)
+			assert.False(t, isAlarm)
 			time.Sleep(time.Hour)
 		}
 	})

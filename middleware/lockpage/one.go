@@ -65,11 +65,28 @@ func (l *seen) holderSentence(s *snapshot) []word {
 	case run != nil && run.Vanished():
 		return say("Reserved by a run on * that has stopped reporting.", by)
 	case len(l.holders) > 1:
-		return append(say("Shared by *: ", by), say(firstOf(l.holders, (*grant).label)+".")...)
+		return append(say("Shared by *: ", by), say(firstOf(l.holderLabels())+".")...)
 	case !g.isDated():
 		return say("Held by *; the store does not report since when.", by)
 	}
 	return say("Held by * for "+g.length(s.now)+".", by)
+}
+
+// holderLabels names each process once, with the number of its permits if it has several.
+func (l *seen) holderLabels() (labels []string) {
+	permits := map[string]int{}
+	for _, g := range l.holders {
+		if permits[g.label()] == 0 {
+			labels = append(labels, g.label())
+		}
+		permits[g.label()]++
+	}
+	for i, label := range labels {
+		if n := permits[label]; n > 1 {
+			labels[i] += " (" + number(n) + ")"
+		}
+	}
+	return labels
 }
 
 // lastSeenSentence says why the holder is not known, and who it was.
@@ -89,7 +106,7 @@ func (l *seen) waitSentences(now time.Time) (words []word) {
 	if l.waiting > 0 {
 		words = waitingSentence(l.waiting, now.Sub(l.waits[0].since))
 	}
-	return slices.Concat(words, l.queueSentence(now, ""), standbySentence(l.standbys))
+	return slices.Concat(words, l.queueSentence(""), standbySentence(l.standbys))
 }
 
 // doubtSentences say what is not known beside the holder.

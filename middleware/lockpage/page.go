@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/optional"
 )
 
 // Page observes the calls of any number of Guards and shows them. All methods may be called
@@ -37,6 +38,7 @@ func Store(s guard.Store) Option {
 	return func(p *Page) {
 		p.looks.store, _ = guard.As[guard.Inspector](s)
 		p.looks.saver, _ = guard.As[guard.Saver](s)
+		p.looks.poller, _ = guard.As[optional.Poller](s)
 		if p.jobs.store = nil; p.looks.saver != nil {
 			p.jobs.store = s
 		}

@@ -18,6 +18,7 @@ func TestQueuedProcessesMakeALockLookStuck(t *testing.T) {
 		t.Run(holder, func(t *testing.T) {
 			inFleet(t, func(t *testing.T, f *fleet) {
 				learn(t, f.here.Class("account").Name("1"), time.Second)
+				f.hold(f.here.Class("account").Name("8"))()
 				if holder == "here" {
 					f.hold(f.here.Class("account").Name("8"))
 				} else {
@@ -41,6 +42,31 @@ func TestQueuedProcessesMakeALockLookStuck(t *testing.T) {
 	}
 }
 
+func TestALockIsStuckThoughOtherProcessesGiveUp(t *testing.T) {
+	for pause, want := range map[time.Duration]string{3 * time.Second: "a looks stuck", 10 * time.Second: "a has waiters"} {
+		inFleet(t, func(t *testing.T, f *fleet) {
+			learn(t, f.here.Name("a"), time.Millisecond)
+			f.hold(f.here.Name("a"))
+			for i := range 6 {
+				giveUp := f.hold(f.replica(fmt.Sprint("pod-", i)).Name("a"))
+				f.watch("", 3*time.Second)
+				if i == 5 {
+					assert.Equal(t, want, f.headline())
+				}
+				giveUp()
+				f.watch("", pause)
+			}
+		})
+	}
+}
+
+func TestAWaitInTheQueueCountsOnlyUntilItWasLastSeen(t *testing.T) {
+	inFleet(t, func(t *testing.T, f *fleet) {
+		f.pile("a")
+		assert.Contains(t, f.watch("name=a", 3*time.Second), "the longest for at least 2 s.")
+	})
+}
+
 func TestAQueueBehindAUsualHoldIsNoTrouble(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		learn(t, f.here.Name("a"), time.Minute)
@@ -53,13 +79,18 @@ func TestAQueueBehindAUsualHoldIsNoTrouble(t *testing.T) {
 
 func TestOnlyTheEntryOfThisProcessIsLeftOutOfTheQueue(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
-		f.hold(f.here.Name("a"))
+		holder := f.hold(f.here.Name("a"))
+		f.hold(f.here.Name("a")) // This process has waited for it, but that is long over.
+		time.Sleep(time.Second)
+		holder()
+		f.hold(f.here.Name("a"))()
+		time.Sleep(time.Minute)
 		f.hold(f.replica("here").Name("a")) // All replicas have the same label.
 		f.hold(f.replica("here").Name("b"))
 		leave := f.hold(f.here.Name("b"))
 		f.hold(f.replica("here").Name("b"))
 		got := f.watch("", 4*time.Second)
-		assert.Contains(t, got, "a | this process4 s | 1 queued | ")
+		assert.Contains(t, got, "a | this process1 min 4 s | 1 queued | ")
 		assert.Contains(t, got, "b | here4 s | 11 queued | ", "one call and one process")
 		leave()
 		assert.Contains(t, read(t, f.page, ""), "b | here4 s | 1 queued | ", "the answer still has the entry")
@@ -163,13 +194,20 @@ func TestAStandbyThatLeavesHasNotGivenUp(t *testing.T) {
 
 func TestTheStandbysOfOtherProcessesRaiseNoAlarmAndHideNoWait(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
+		learn(t, f.here.Class("task").Name("short"), time.Second)
 		for i := range 3 {
-			f.lead(f.replica(fmt.Sprint("pod-", i)).Name("leader"))
+			f.lead(f.replica(fmt.Sprint("pod-", i)).Class("task").Name("leader"))
 		}
 		f.watch("", time.Minute)
 		headline, isAlarm := headlineOf(f.page, "")
-		assert.Equal(t, "leader has waiters", headline)
+		assert.Equal(t, "task/leader has waiters", headline)
 		assert.False(t, isAlarm)
+		assert.Contains(t, read(t, f.page, ""), "its usual hold time is not known yet, but 1 s is usual in its class.")
+
+		f.pile("order")
+		got := f.watch("", 16*time.Second)
+		assert.Contains(t, got, "order has waiters\n")
+		assert.Contains(t, got, "The page cannot judge task/leader either.")
 
 		f.hold(f.here.Name("a"))
 		f.hold(f.here.Name("a"))

@@ -91,8 +91,8 @@ func (r *record) rankOf(l *lock, now time.Time, v *survey) (k rank, isTaken bool
 	}
 	s := seen{holding: r.holdingOf(l, now, v), elects: l.elects, queue: r.othersIn(l, v)}
 	if s.queueWaits() {
-		k.first = k.first || s.queuedFor(now) >= longWait
-		k.longest = max(k.longest, s.queuedFor(now))
+		k.first = k.first || s.queuedFor() >= longWait
+		k.longest = max(k.longest, s.queuedFor())
 	}
 	k.contended = k.first || len(s.queue) > 0
 	if g := s.holder(); g != nil && !g.rests && s.doubt == "" {

@@ -58,32 +58,34 @@ type seen struct {
 	unknown     bool // the name is only that of a link, which anybody can write
 	elects      bool // This process has called Lead on it.
 
-	lane     lane
-	waits    []wait // of this process, longest first, at most maxBars
-	waiting  int
-	standbys int
-	wanted   time.Duration // how long somebody has waited without a break
-	blocked  int           // locks that the waiting calls hold meanwhile
-	behind   string        // the lock for which its holder waits
-	longest  time.Duration // wait in the last 5 minutes, the calls that wait now included
-	each     time.Duration // how long a hold takes, 0 if the lock does not change hands quickly
-	usual    time.Duration // median hold, 0 if too few are known
-	changed  time.Time     // The newest holder got the lock after this. It is zero if that is not known.
-	idle     time.Duration // since the last call of this process ended; 0 if there was none
-	run      *runs.Run     // the last one of a job; see currentRun
-	earlier  *runs.Run     // the one before a run in progress
+	lane         lane
+	waits        []wait // of this process, longest first, at most maxBars
+	waiting      int
+	standbys     int
+	wanted       time.Duration // how long somebody has waited without a break
+	blocked      int           // locks that the waiting calls hold meanwhile
+	behind       string        // the lock for which its holder waits
+	longest      time.Duration // wait in the last 5 minutes, the calls that wait now included
+	each         time.Duration // how long a hold takes, 0 if the lock does not change hands quickly
+	usual        time.Duration // median hold, 0 if too few are known
+	usualInClass time.Duration // It is set instead if this process has not used the lock.
+	changed      time.Time     // The newest holder got the lock after this. It is zero if that is not known.
+	idle         time.Duration // since the last call of this process ended; 0 if there was none
+	run          *runs.Run     // the last one of a job; see currentRun
+	earlier      *runs.Run     // the one before a run in progress
 
-	queue      []queued // other processes that wait at the store
-	queueDoubt doubt
+	queue       []queued      // other processes that wait at the store
+	queueWanted time.Duration // Processes have been in that queue for this long without a break.
+	queueDoubt  doubt
 
 	tally minute // of one lock
 	past  []past // of one lock
 }
 
-// queuedFor returns how long a process in the store's queue has waited at least.
-func (s *seen) queuedFor(now time.Time) (longest time.Duration) {
+// queuedFor returns how long a process in the store's queue had waited at least, when the page last saw it.
+func (s *seen) queuedFor() (longest time.Duration) {
 	for _, q := range s.queue {
-		longest = max(longest, now.Sub(q.first))
+		longest = max(longest, q.last.Sub(q.first))
 	}
 	return longest
 }
@@ -103,7 +105,7 @@ func (r *record) copyOf(l *lock, now time.Time, v *survey) seen {
 	age, a := r.age(now), v.answer(l.name)
 	s := seen{
 		holding: r.holdingOf(l, now, v), name: l.name, class: l.class, elects: l.elects, lane: l.lane,
-		longest: l.longest.longest(age), each: l.last.median(), usual: r.usual(l), changed: a.changed, queueDoubt: v.aboutQueue(l.name),
+		longest: l.longest.longest(age), each: l.last.median(), usual: r.usual(l), changed: a.changed, queueDoubt: v.aboutWaiters(l.name),
 	}
 	s.lane.pass(age, int(l.waiting), int(l.holding))
 	blocked := map[*lock]bool{}
@@ -133,6 +135,12 @@ func (r *record) copyOf(l *lock, now time.Time, v *survey) seen {
 	s.run = r.lastRun(l, a)
 	s.earlier = s.runBefore(l, a)
 	s.queue = r.othersIn(l, v)
+	if s.queueWaits() {
+		s.queueWanted = a.inspected.Sub(a.wanted)
+	}
+	if r.locks[l.name] == nil { // It may be a leader's, whatever its class is used for.
+		s.usual, s.usualInClass = 0, s.usual
+	}
 	if released := r.start.Add(l.released); l.released > 0 && released.After(s.changed) && !a.isShared() {
 		s.changed = released
 	}
@@ -168,8 +176,7 @@ func (r *record) othersIn(l *lock, v *survey) []queued {
 
 // queuedAs reports whether this process can have been in the store's queue for l at a time, and under which label.
 func (r *record) queuedAs(l *lock, at time.Time) (label string, wasQueued bool) {
-	const withdrawal = time.Second // An entry is removed in the background.
-	at = at.Add(-withdrawal)
+	at = at.Add(-cleanUp)
 	for _, c := range l.calls {
 		if c.granted.IsZero() || c.told && c.granted.After(at) {
 			return c.label, true

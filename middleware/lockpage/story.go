@@ -93,7 +93,7 @@ func tellStuck(s *snapshot, l *seen) story {
 		lead = append(lead, say(text+".", count(l.waiting, "call"))...)
 	}
 	st := story{Name: visible(l.name), Says: " looks stuck",
-		Lead:  append(lead, l.queueSentence(s.now, "")...),
+		Lead:  append(lead, l.queueSentence("")...),
 		Facts: append(aliveFacts(g, s.now), l.longestWait(s.now)),
 		Bars:  waitBars(s.now, l), Note: restOfLine(l),
 	}
@@ -111,14 +111,18 @@ func (l *seen) heldSentence(now time.Time, end string) []word {
 	if n := len(l.holders); n > 1 {
 		who = "*, the newest of " + number(n) + " holders,"
 	}
-	if !g.isDated() && g.heldFor(now) < time.Second {
-		return say(who+" holds it"+end, holderName(g))
+	isAgeUnknown := !g.isDated() && g.heldFor(now) < time.Second
+	switch {
+	case isAgeUnknown && len(l.holders) > 1:
+		return say("* share it"+end, count(len(l.holders), "holder"))
+	case isAgeUnknown:
+		return say("* holds it"+end, holderName(g))
 	}
 	return say(who+" has held it for *"+end, holderName(g), g.length(now))
 }
 
 // queueSentence counts the other processes in the store's queue. It names the lock unless name is empty.
-func (l *seen) queueSentence(now time.Time, name string) []word {
+func (l *seen) queueSentence(name string) []word {
 	n := len(l.queue)
 	if n == 0 {
 		return nil
@@ -127,7 +131,7 @@ func (l *seen) queueSentence(now time.Time, name string) []word {
 	if name != "" {
 		text, bold = text+" for *", append(bold, visible(name))
 	}
-	if waited := l.queuedFor(now); waited >= time.Second {
+	if waited := l.queuedFor(); waited >= time.Second {
 		text += plural(n, ", for at least ", ", the longest for at least ") + brief(waited)
 	}
 	return say(text+".", bold...)
@@ -135,16 +139,17 @@ func (l *seen) queueSentence(now time.Time, name string) []word {
 
 func (l *seen) longestWait(now time.Time) fact {
 	const what = "Longest wait"
-	if len(l.waits) == 0 || l.queuedFor(now) > now.Sub(l.waits[0].since) {
-		return fact{What: what, Is: "At least " + exact(l.queuedFor(now)), More: "since this page first saw it"}
+	waited, inside := l.queuedFor(), ""
+	longest := fact{What: what, Is: "At least " + exact(waited), More: "since this page first saw it"}
+	if len(l.waits) > 0 && now.Sub(l.waits[0].since) >= waited {
+		waited, inside = now.Sub(l.waits[0].since), l.waits[0].inside
+		longest = fact{What: what, Is: exact(waited)}
 	}
-	first := l.waits[0]
-	longest := fact{What: what, Is: exact(now.Sub(first.since))}
-	wanted := min(l.wanted, l.holder().heldFor(now))
+	wanted := min(max(l.wanted, l.queueWanted), l.holder().heldFor(now))
 	switch {
-	case first.inside != "":
-		longest.More = visible(first.inside) + " is first in the queue"
-	case wanted-now.Sub(first.since) > time.Second:
+	case inside != "":
+		longest.More = visible(inside) + " is first in the queue"
+	case wanted-waited > time.Second:
 		longest.More = "others gave up before, for " + brief(wanted)
 	}
 	return longest

@@ -8,6 +8,9 @@ import (
 
 // calm is the story of a snapshot without known trouble. It gives an all-clear only as far as the page knows.
 func calm(s *snapshot) story {
+	if s.service.failed > 0 { // One lost answer is no alarm yet, and no all-clear either.
+		return tellNoReply(s)
+	}
 	if undecided := s.undecided(); len(undecided) > 0 {
 		return tellUndecided(s, undecided)
 	}
@@ -34,8 +37,10 @@ func (s *snapshot) undecided() (found []*seen) {
 			found = append(found, &s.contended[i])
 		}
 	}
-	// A queue alone may be one of standbys, which must not hide a call that waits.
-	slices.SortStableFunc(found, func(a, b *seen) int { return cmp.Compare(b.wanted, a.wanted) })
+	// A queue alone may be one of standbys, above all behind an old hold. It must not hide a real wait.
+	slices.SortStableFunc(found, func(a, b *seen) int {
+		return cmp.Or(cmp.Compare(b.wanted, a.wanted), cmp.Compare(a.holder().heldFor(s.now), b.holder().heldFor(s.now)))
+	})
 	return found
 }
 
@@ -47,7 +52,7 @@ func (s *snapshot) queues() (found []*seen) {
 		}
 	}
 	slices.SortStableFunc(found, func(a, b *seen) int {
-		return cmp.Or(trueFirst(a.queueWaits(), b.queueWaits()), cmp.Compare(b.queuedFor(s.now), a.queuedFor(s.now)))
+		return cmp.Or(trueFirst(a.queueWaits(), b.queueWaits()), cmp.Compare(b.queuedFor(), a.queuedFor()))
 	})
 	return found
 }
@@ -61,8 +66,12 @@ func tellUndecided(s *snapshot, undecided []*seen) story {
 	}
 	_, d := l.judge(s.now)
 	st.Lead = slices.Concat(st.Lead, l.waitSentences(s.now), notKnown("Whether it is stuck is", d))
-	if more := len(undecided) - 1; more > 0 {
-		st.Lead = append(st.Lead, say(" The page cannot judge "+number(more)+" more "+plural(more, "lock", "locks")+" either.")...)
+	if len(undecided) > 1 {
+		var names []string
+		for _, other := range undecided[1:] {
+			names = append(names, visible(other.name))
+		}
+		st.Lead = append(st.Lead, say(" The page cannot judge * either.", firstOf(names))...)
 	}
 	if s.waiting > l.waiting {
 		st.Lead = append(st.Lead, say(" On all locks,")...)
@@ -81,7 +90,7 @@ func (s *snapshot) waitSentences(queues []*seen) (words []word) {
 		words = append(words, say(" In the last 5 minutes most of the waiting was for *.", s.classes[0].label)...)
 	}
 	if len(queues) > 0 {
-		words = append(words, queues[0].queueSentence(s.now, queues[0].name)...)
+		words = append(words, queues[0].queueSentence(queues[0].name)...)
 	}
 	if more := len(queues) - 1; more > 0 {
 		words = append(words, say(" "+number(more)+" more "+plural(more, "lock has", "locks have")+" a queue.")...)
@@ -98,7 +107,7 @@ func (s *snapshot) heldSentence() []word {
 	case s.held == 0:
 		return say("No lock is held.")
 	case s.doubt != "":
-		text = "At least " + text
+		text = "As far as the page knows, " + text
 	}
 	if !s.undated {
 		text += plural(s.held, ", for ", ", the longest for ") + brief(s.oldest)

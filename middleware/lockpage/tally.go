@@ -156,13 +156,15 @@ func (h *holds) median() time.Duration {
 	return time.Duration(float64(known[len(known)/2]) * float64(time.Second))
 }
 
+// retryPause is how long callers that gave up may take until they try again.
+const retryPause = 5 * time.Second
+
 // stretch is a time in which somebody always waited, one call or several after each other.
 type stretch struct{ from, to time.Duration }
 
 // with returns the stretch with one more wait, or that wait alone if there was a break before it.
 func (s stretch) with(from, to time.Duration) stretch {
-	const pause = 5 * time.Second // of callers that gave up, until they try again
-	if s.to > 0 && from <= s.to+pause {
+	if s.to > 0 && from <= s.to+retryPause {
 		from = min(from, s.from)
 	}
 	return stretch{from, to}

@@ -41,7 +41,7 @@ func (l *seen) row(s *snapshot) row {
 	case isQueueUnknown && mayHaveQueue:
 		r.Waiting = "?"
 	}
-	if waited := l.queuedFor(s.now); l.queueWaits() && waited > max(l.longest, time.Second) {
+	if waited := l.queuedFor(); l.queueWaits() && waited > max(l.longest, time.Second) {
 		r.Longest = atLeast(waited)
 	}
 	r.By, r.For, r.State = l.state(s.now)

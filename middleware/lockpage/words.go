@@ -2,6 +2,7 @@ package lockpage
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -75,13 +76,10 @@ func plural(n int, one, many string) string {
 	return many
 }
 
-// firstOf lists the first three of some things, and counts the others.
-func firstOf[T any](all []T, name func(T) string) string {
+// firstOf lists the first three of some names, and counts the others.
+func firstOf(all []string) string {
 	const few = 3
-	var names []string
-	for _, one := range all[:min(len(all), few)] {
-		names = append(names, name(one))
-	}
+	names := slices.Clone(all[:min(len(all), few)])
 	if more := len(all) - few; more > 0 {
 		names = append(names, number(more)+" more")
 	}

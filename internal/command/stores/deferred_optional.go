@@ -1,6 +1,7 @@
 package stores
 
 import (
+	"context"
 	"math"
 	"time"
 
@@ -68,6 +69,12 @@ func (d *Deferred) Failovers() int {
 		return store.Failovers()
 	}
 	return 0
+}
+
+// Polls implements [optional.Poller].
+func (d *Deferred) Polls(ctx context.Context) bool {
+	store, ok := partOf[optional.Poller](d)
+	return ok && store.Polls(ctx)
 }
 
 // CommandTarget implements [optional.CommandTargeter].

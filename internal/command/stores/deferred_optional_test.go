@@ -29,6 +29,7 @@ func (complete) AgeTolerance() time.Duration                    { return time.Se
 func (complete) SilenceAdvice() string                          { return "advice" }
 func (complete) RequestLimit() time.Duration                    { return time.Minute }
 func (complete) Failovers() int                                 { return 2 }
+func (complete) Polls(context.Context) bool                     { return true }
 func (complete) CommandTarget() (string, []string, []string)    { return "Redis", nil, nil }
 func (complete) BreakCommand(name string, _ fence.Token) string { return "DEL " + name }
 
@@ -36,11 +37,12 @@ func resultsOf(s optional.All) []any {
 	kind, _, _ := s.CommandTarget()
 	return []any{
 		s.Shard("a"), s.MayGrantLate("owner"), s.AgeTolerance(), s.SilenceAdvice(), s.RequestLimit(), s.Failovers(), kind, s.BreakCommand("a", 1),
+		s.Polls(context.Background()),
 	}
 }
 
 func TestDeferredHasTheOptionalMethodsOfItsStore(t *testing.T) {
-	none := []any{"", false, time.Duration(math.MaxInt64), "", time.Duration(0), 0, "", ""}
+	none := []any{"", false, time.Duration(math.MaxInt64), "", time.Duration(0), 0, "", "", false}
 	for name, tc := range map[string]struct {
 		store stores.Backend
 		err   error
