@@ -109,16 +109,16 @@ func (l *lock) forgetFailureBefore(token fence.Token) {
 
 // runBefore returns the failure that precedes the run in progress, or nil. Without the store's
 // record, a call of this process counts as a run.
-func (s *seen) runBefore(l *lock, a answer) *runs.Run {
-	g, current := s.holder(), s.currentRun()
-	if g == nil || g.rests || s.doubt != "" {
+func (l *seen) runBefore(failedHere *runs.Run, a answer) *runs.Run {
+	g, current := l.holder(), l.currentRun()
+	if g == nil || g.rests || l.doubt != "" {
 		return nil
 	}
 	switch {
 	case current != nil && current.State == runs.Running && hasFailed(a.earlier):
 		return a.earlier
-	case current == nil && g.here && l.failed != nil:
-		return l.failed
+	case current == nil && g.here && failedHere != nil:
+		return failedHere
 	}
 	return nil
 }

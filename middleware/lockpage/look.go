@@ -52,7 +52,7 @@ type service struct {
 	back   time.Time // when it first answered after an outage
 }
 
-func (s service) down() bool { return s.failed >= 2 }
+func (s *service) down() bool { return s.failed >= 2 }
 
 // look brings the survey up to date, unless that was done a moment ago, and returns it. The lock
 // that the viewer has opened, if any, is inspected even between two looks.

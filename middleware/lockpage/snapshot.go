@@ -133,7 +133,7 @@ func (r *record) copyOf(l *lock, now time.Time, v *survey) seen {
 	}
 	s.blocked = len(blocked)
 	s.run = r.lastRun(l, a)
-	s.earlier = s.runBefore(l, a)
+	s.earlier = s.runBefore(l.failed, a)
 	s.queue = r.othersIn(l, v)
 	if s.queueWaits() {
 		s.queueWanted = a.inspected.Sub(a.wanted)

@@ -87,7 +87,7 @@ func show(s snapshot, q query) view {
 	return v
 }
 
-func (s service) say(now time.Time) (text string, isBad bool) {
+func (s *service) say(now time.Time) (text string, isBad bool) {
 	switch {
 	case !s.known:
 		return "", false
