@@ -30,7 +30,7 @@ func TestAStoreThatHangsDoesNotAnswer(t *testing.T) {
 		_, isAlarm := headlineOf(f.page, "")
 		assert.True(t, isAlarm)
 
-		f.link.before = nil
+		f.link.mend()
 		assert.Contains(t, f.watch("", 2*time.Second), "Whether anybody else waits is not known: the lock store has only just come back.")
 		assert.Contains(t, f.watch("", 6*time.Second), "Nobody waits\n")
 	})
@@ -39,14 +39,14 @@ func TestAStoreThatHangsDoesNotAnswer(t *testing.T) {
 // A request that is cut off takes its new connection with it, so the same limit would fail for ever.
 func TestASlowConnectionRaisesNoAlarm(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
-		f.link.before = func(ctx context.Context, _, _ string) error {
+		f.link.intercept(func(ctx context.Context, _, _ string) error {
 			select {
 			case <-ctx.Done():
 			case <-time.After(1500 * time.Millisecond):
-				f.link.before = nil
+				f.link.mend()
 			}
 			return ctx.Err()
-		}
+		})
 		for range 10 {
 			_, isAlarm := headlineOf(f.page, "")
 			assert.False(t, isAlarm)
@@ -58,12 +58,12 @@ func TestASlowConnectionRaisesNoAlarm(t *testing.T) {
 
 func TestALockThatIsTakenBetweenTheProbeAndTheScanIsInspected(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
-		f.link.before = func(_ context.Context, operation, _ string) error {
+		f.link.intercept(func(_ context.Context, operation, _ string) error {
 			if operation == "List" {
 				f.hold(f.replica("pod-1").Name("holdfast")) // The probe has asked about this name.
 			}
 			return nil
-		}
+		})
 		assert.Equal(t, "Nobody waits", f.headline())
 	})
 }
@@ -71,12 +71,12 @@ func TestALockThatIsTakenBetweenTheProbeAndTheScanIsInspected(t *testing.T) {
 func TestNobodyWaitsNeedsEveryHeldLockInspected(t *testing.T) {
 	failing := func(failed string) func(*fleet) {
 		return func(f *fleet) {
-			f.link.before = func(_ context.Context, operation, name string) error {
+			f.link.intercept(func(_ context.Context, operation, name string) error {
 				if operation+name == failed {
 					return errors.New("no rights")
 				}
 				return nil
-			}
+			})
 		}
 	}
 	for name, tc := range map[string]struct {
@@ -161,7 +161,7 @@ func TestALockIsFreeOnlyIfTheStoreSaysSo(t *testing.T) {
 		}
 		assert.Contains(t, read(t, f.page, ""), "used | not known | ? | ")
 
-		f.link.before = nil
+		f.link.mend()
 		f.watch("name=held", 2*time.Second)
 		release()
 		assert.Contains(t, f.watch("name=held", 20*time.Second), "Free.", "the page has seen this name")
@@ -185,12 +185,12 @@ func TestAMistypedNameIsNotFree(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		f.hold(f.replica("pod-1").Name("order", "42"))
 		assert.Contains(t, read(t, f.page, "name=order/24"), "Nothing is known of this name")
-		f.link.before = func(_ context.Context, _, name string) error {
+		f.link.intercept(func(_ context.Context, _, name string) error {
 			if name == "{order}" {
 				return guard.ErrInvalid
 			}
 			return nil
-		}
+		})
 		assert.Contains(t, f.watch("name={order}", 4*time.Second), "Not known: the lock could not be inspected (guard: invalid).")
 		assert.Equal(t, "Nobody waits", f.headline(), "a bad link says nothing about the store")
 	})
@@ -208,7 +208,7 @@ func TestAFailedScanLeavesTheOtherLocksUnknown(t *testing.T) {
 		assert.Contains(t, got, "used | not known | ")
 		assert.Contains(t, got, "held | pod-11 min 1 s | ", "it is still inspected")
 
-		f.link.before = nil
+		f.link.mend()
 		assert.Contains(t, f.watch("", 6*time.Second), "used | free, last call 1 min 7 s ago | ", "one slow scan does not lengthen the pause")
 	})
 }
@@ -216,12 +216,12 @@ func TestAFailedScanLeavesTheOtherLocksUnknown(t *testing.T) {
 func TestTheAllClearSaysHowOldASlowScanIs(t *testing.T) {
 	inFleet(t, func(t *testing.T, f *fleet) {
 		f.hold(f.here.Name("a"))
-		f.link.before = func(_ context.Context, operation, _ string) error {
+		f.link.intercept(func(_ context.Context, operation, _ string) error {
 			if operation == "List" {
 				time.Sleep(900 * time.Millisecond)
 			}
 			return nil
-		}
+		})
 		assert.NotContains(t, f.watch("", 4*time.Second), "last searched")
 		assert.Regexp(t, `The store was last searched for held locks 2\d s ago`, f.watch("", 25*time.Second))
 	})

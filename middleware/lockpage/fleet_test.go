@@ -100,26 +100,32 @@ type pageLink struct {
 	*memstore.Store
 
 	requests atomic.Int32
-	before   func(ctx context.Context, operation, name string) error // It may delay or fail a request.
-	hideAges bool                                                    // The holders have no age, as on etcd.
+	before   atomic.Pointer[interceptor] // The scan of the jobs reads it in the background.
+	hideAges bool                        // The holders have no age, as on etcd.
 }
+
+// interceptor may delay or fail a request.
+type interceptor func(ctx context.Context, operation, name string) error
+
+func (l *pageLink) intercept(before interceptor) { l.before.Store(&before) }
+func (l *pageLink) mend()                        { l.before.Store(nil) }
 
 func (l *pageLink) send(ctx context.Context, operation, name string) error {
 	l.requests.Add(1)
-	if l.before == nil {
-		return nil
+	if before := l.before.Load(); before != nil {
+		return (*before)(ctx, operation, name)
 	}
-	return l.before(ctx, operation, name)
+	return nil
 }
 
 // hang makes the requests that match wait for their deadline, as with a frozen server.
 func (l *pageLink) hang(matches func(operation, name string) bool) {
-	l.before = func(ctx context.Context, operation, name string) error {
+	l.intercept(func(ctx context.Context, operation, name string) error {
 		if matches(operation, name) {
 			<-ctx.Done()
 		}
 		return ctx.Err()
-	}
+	})
 }
 
 func (l *pageLink) freeze() { l.hang(func(string, string) bool { return true }) }

@@ -16,13 +16,13 @@ import (
 
 // stallJobScans makes each scan of the jobs take 20 s and then end with err.
 func (f *fleet) stallJobScans(err error) {
-	f.link.before = func(_ context.Context, operation, _ string) error {
+	f.link.intercept(func(_ context.Context, operation, _ string) error {
 		if operation != "ListSaved" {
 			return nil
 		}
 		time.Sleep(20 * time.Second)
 		return err
-	}
+	})
 }
 
 func TestAFailedScanOfTheJobsIsRepeatedWithinSeconds(t *testing.T) {
@@ -34,7 +34,7 @@ func TestAFailedScanOfTheJobsIsRepeatedWithinSeconds(t *testing.T) {
 		assert.Contains(t, got, "Jobs 1 as of 00:00:10, 52 s ago")
 		assert.Contains(t, got, "The jobs could not be read")
 
-		f.link.before = nil
+		f.link.mend()
 		got = f.watch("", 5*time.Second)
 		assert.Regexp(t, `Jobs 1 as of 00:01:0\d`, got)
 		assert.NotContains(t, got, "could not be read")
@@ -50,7 +50,7 @@ func TestOneSlowScanOfTheJobsDoesNotFreezeTheTable(t *testing.T) {
 				read(t, f.page, "")
 				time.Sleep(30 * time.Second)
 			}
-			f.link.before = nil
+			f.link.mend()
 			assert.Contains(t, read(t, f.page, ""), want)
 		})
 	}
