@@ -44,7 +44,9 @@ type picture struct{ Wait, Hold, Bare string }
 // draw makes the picture of a lock.
 func (s *seen) draw(now time.Time, losses []loss) picture {
 	wait, hold := s.lane.series()
-	if g := s.holder(); g != nil && !g.here && s.doubt == "" && g.heldFor(now) > 0 { // it held the lock before we looked
+	g := s.holder()
+	isHeldElsewhere := g != nil && !g.here && s.doubt == ""
+	if isHeldElsewhere && g.heldFor(now) > 0 { // The lane has only the calls of this process.
 		for i := max(0, slots-int(g.heldFor(now)/slot)-1); i < slots; i++ {
 			hold[i] = 1
 		}

@@ -28,11 +28,14 @@ type grant struct {
 
 // heldFor returns how long the holder has had the lock at least.
 func (g *grant) heldFor(now time.Time) time.Duration {
-	if g == nil || g.since.IsZero() || g.rests || g.foreign {
+	if !g.isWork() || g.since.IsZero() {
 		return 0
 	}
 	return max(0, now.Sub(g.since))
 }
+
+// isWork reports whether g is the hold of a call, rather than nil, a cool-down or another program's value.
+func (g *grant) isWork() bool { return g != nil && !g.rests && !g.foreign }
 
 // isDated reports whether heldFor is the whole age.
 func (g *grant) isDated() bool { return !g.since.IsZero() && !g.atLeast }

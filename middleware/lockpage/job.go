@@ -54,7 +54,9 @@ func (a answer) runMayChange() bool {
 		return false
 	}
 	h := a.holders[0]
-	return !h.Foreign && !h.cached && h.Places == 0 && (a.run == nil || a.run.Precedes(h.Token))
+	mayBeRun := !h.Foreign && !h.cached && h.Places == 0
+	isNewerThanRecord := a.run == nil || a.run.Precedes(h.Token)
+	return mayBeRun && isNewerThanRecord
 }
 
 // localRuns returns the newest run of a record that was just read and the newest one that has an
@@ -129,7 +131,12 @@ func hasFailed(run *runs.Run) bool {
 
 // currentRun returns the last run, or nil if the present holder contradicts it.
 func (l *seen) currentRun() *runs.Run {
-	if g := l.holder(); l.run == nil || g != nil && (l.run.Precedes(g.token) || g.here && l.run.Vanished()) {
+	g := l.holder()
+	if l.run == nil || g == nil {
+		return l.run
+	}
+	isAliveHere := g.here && l.run.Vanished()
+	if l.run.Precedes(g.token) || isAliveHere {
 		return nil
 	}
 	return l.run

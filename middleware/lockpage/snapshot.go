@@ -68,7 +68,7 @@ type seen struct {
 	longest      time.Duration // wait in the last 5 minutes, the calls that wait now included
 	each         time.Duration // how long a hold takes, 0 if the lock does not change hands quickly
 	usual        time.Duration // median hold, 0 if too few are known
-	usualInClass time.Duration // It is set instead if this process has not used the lock.
+	usualInClass time.Duration // It replaces usual if this process has not used the lock.
 	changed      time.Time     // The newest holder got the lock after this. It is zero if that is not known.
 	idle         time.Duration // since the last call of this process ended; 0 if there was none
 	run          *runs.Run     // the last one of a job; see currentRun
@@ -138,7 +138,7 @@ func (r *record) copyOf(l *lock, now time.Time, v *survey) seen {
 	if s.queueWaits() {
 		s.queueWanted = a.inspected.Sub(a.wanted)
 	}
-	if r.locks[l.name] == nil { // It may be a leader's, whatever its class is used for.
+	if r.locks[l.name] == nil { // An unused lock may be a leader's, so the holds of its class must not raise an alarm.
 		s.usual, s.usualInClass = 0, s.usual
 	}
 	if released := r.start.Add(l.released); l.released > 0 && released.After(s.changed) && !a.isShared() {
@@ -182,7 +182,7 @@ func (r *record) queuedAs(l *lock, at time.Time) (label string, wasQueued bool) 
 			return c.label, true
 		}
 	}
-	if l.wanted.to == 0 { // A stand-in for a lock gets here without r.mu.
+	if l.wanted.to == 0 { // No call has waited. Reading r.self needs r.mu, which is not held for a lock outside the record.
 		return "", false
 	}
 	return r.self, l.wanted.to >= r.age(at)

@@ -111,7 +111,9 @@ func (s *snapshot) list(q query) *list {
 	for i := range s.locks {
 		l := &s.locks[i]
 		most = max(most, l.longest)
-		if q.part == "" && l.behind != "" && l.behind == troubled && l.waiting+len(l.queue) == 0 {
+		isBehindHeadline := troubled != "" && l.behind == troubled
+		hasWaiters := l.waiting+len(l.queue) > 0
+		if q.part == "" && isBehindHeadline && !hasWaiters {
 			behind++
 			continue
 		}
