@@ -235,7 +235,7 @@ func TestAHundredThousandLocksCostNothingWhileNobodyLooks(t *testing.T) {
 		html := ask(f.page, "").Body.String()
 		assert.Contains(t, html, "Nobody waits in this process")
 		t.Log(len(html), "bytes")
-		assert.Less(t, len(html), 100_000)
+		assert.Less(t, len(html), 97_000)
 		asked := f.link.requests.Load()
 		assert.LessOrEqual(t, asked, int32(3+2*64), "a probe, two scans, and a batch each of inspections and records")
 		time.Sleep(30 * time.Minute)
