@@ -59,7 +59,7 @@ import (
 //
 // # The history
 //
-// The last 20 runs are saved beside the lock for two periods and an hour, with holder, outcome and the first 256 bytes
+// The last 20 runs are saved beside the lock for two periods and an hour, with holder, outcome and up to 256 bytes
 // of fn's error. Before the release OncePer waits for the outcome to be saved, for the longest of 2 s, [ReleaseWithin]
 // and three round trips, or for up to 30 s if the start could not be saved either.
 //

@@ -200,7 +200,7 @@ func errorText(err error) string {
 		return ""
 	}
 	text, _, _ := strings.Cut(fmt.Sprint(err), stackHeading)
-	return runs.Shorten(text)
+	return runs.ShortenError(text)
 }
 
 func overran(ctx context.Context) bool {

@@ -81,7 +81,7 @@ type Attempt struct {
 	Token  fence.Token `json:"token,omitempty"`
 	Began  time.Time   `json:"began"`
 	Ended  time.Time   `json:"ended,omitzero"`  // for a process that died, when that was recorded
-	Error  string      `json:"error,omitempty"` // its first 256 bytes; during a run, the processes that its command has left behind
+	Error  string      `json:"error,omitempty"` // at most 256 bytes, ending in "…" if it is cut; during a run, the processes that its command has left behind
 
 	Stopped bool `json:"stopped,omitempty"` // An orderly stop has interrupted it, see MaxInterruptions.
 
@@ -192,7 +192,7 @@ func attemptOf(run runs.Run) Attempt {
 		Stopped: run.Stopped && run.State == runs.Dead,
 	}
 	if run.State == runs.Running && run.Leftover != "" {
-		a.Error = runs.Shorten("the command has ended, but left behind " + run.Leftover)
+		a.Error = runs.ShortenError("the command has ended, but left behind " + run.Leftover)
 	}
 	if run.Manual {
 		a.Repeat, a.FirstDue = run.Scheduled(), time.Time{}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/holdfast-go/holdfast/fence"
 )
@@ -117,7 +118,7 @@ func (r *Record) Add(run Run) { r.Insert(0, run) }
 
 // Insert is Add for a run that is older than the first i entries.
 func (r *Record) Insert(i int, run Run) {
-	run.Error = Shorten(run.Error)
+	run.Error = ShortenError(run.Error)
 	r.Runs = slices.Concat(r.Runs[:i], []Run{run}, r.Runs[i:])
 	for len(r.Runs) > maxRuns {
 		drop := len(r.Runs) - 1
@@ -149,6 +150,26 @@ func (r Record) JSON() (json.RawMessage, error) {
 // Shorten cuts a text to what a record keeps of it.
 func Shorten(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), maxError)], "?")
+}
+
+const ellipsis = "…"
+
+// ShortenError is Shorten for the text of an error, which ends in an ellipsis if it is cut. The result fits a
+// record, so a replica that stores it again leaves it unchanged.
+func ShortenError(text string) string {
+	if len(text) <= maxError {
+		return Shorten(text)
+	}
+	end := maxError - len(ellipsis)
+	for end > 0 && !utf8.RuneStart(text[end]) {
+		end--
+	}
+	return Shorten(text[:end]) + ellipsis
+}
+
+// IsShortenedError reports whether text is the result of a cut by ShortenError.
+func IsShortenedError(text string) bool {
+	return strings.HasSuffix(text, ellipsis) && len(text) >= maxError-utf8.UTFMax
 }
 
 // Begun reports whether it is certain that the job's function was called.
