@@ -65,6 +65,9 @@ type CommandTargeter interface {
 	CommandTarget() (kind string, urls, flags []string)
 }
 
+// DemoTarget is the kind of the store of "holdfast demo --serve". No command reaches it, and the lock page shows them as examples.
+const DemoTarget = "demo"
+
 // BreakCommander returns a command in the server's own language that takes a lock away, or "".
 type BreakCommander interface {
 	BreakCommand(name string, token fence.Token) string

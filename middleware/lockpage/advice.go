@@ -7,14 +7,17 @@ import (
 )
 
 // advice is something that the reader can do.
-type advice struct{ What, Command, Why string }
+type advice struct {
+	What, Command, Why string
+	IsExample          bool // The command cannot reach the store.
+}
 
 // offer is the advice to run the holdfast command on a name, or nothing if that cannot work.
 func (s *snapshot) offer(what, why, verb, name string, flags ...string) []advice {
 	if s.hidden || s.target.unreachable {
 		return nil
 	}
-	return []advice{{what, command(verb, name, append(flags, s.target.flags...)), why + s.target.setup}}
+	return []advice{s.target.advise(what, command(verb, name, append(flags, s.target.flags...)), why)}
 }
 
 // takeAway says how to end one grant, if its token is known.
@@ -25,7 +28,7 @@ func (s *snapshot) takeAway(l *seen, why string) []advice {
 		return nil
 	}
 	if own := s.target.breakCommand(l.name, token); own != "" {
-		return []advice{{what, own, why}}
+		return []advice{{What: what, Command: own, Why: why}}
 	}
 	if s.target.unreachable {
 		return []advice{{What: what, Why: fmt.Sprintf("The holdfast command cannot reach this store. In Go, call its Break method with token %d. %s", token, why)}}
@@ -45,14 +48,12 @@ func (s *snapshot) forget(e *jobEntry) []advice {
 // firstLock says how to make a lock appear on an empty page.
 func (s *snapshot) firstLock() []advice {
 	steps := []advice{{
-		"From your code", `guard.Do(ctx, locks.Name("hello"), work)`,
-		"If that has run and nothing shows here: is guard.Observe(page) among the options of guard.New?",
+		What: "From your code", Command: `guard.Do(ctx, locks.Name("hello"), work)`,
+		Why: "If that has run and nothing shows here: is guard.Observe(page) among the options of guard.New?",
 	}}
 	if s.hidden || s.target.kind == "" { // The page would not see another process.
 		return steps
 	}
-	return append(steps, advice{
-		"From a terminal", "holdfast run" + shellWords(s.target.flags...) + " hello -- sleep 60",
-		"Run it in two terminals: one holds, one waits. What other processes do shows here within half a minute." + s.target.setup,
-	})
+	return append(steps, s.target.advise("From a terminal", "holdfast run"+shellWords(s.target.flags...)+" hello -- sleep 60",
+		"Run it in two terminals: one holds, one waits. What other processes do shows here within half a minute."))
 }

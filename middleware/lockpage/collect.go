@@ -23,10 +23,11 @@ type query struct {
 	low  string // part in lower case
 }
 
-// find returns a query for names with part in them. Only the first of a long part counts:
-// anybody can write a link, and comparing takes time.
+// find returns a query for names with part in them. Space around it does not count, since pasted names often
+// have some. Only the first of a long part counts: anybody can write a link, and comparing takes time.
 func find(part string) query {
 	const most = 100 // bytes
+	part = strings.TrimSpace(part)
 	part = strings.ToValidUTF8(part[:min(len(part), most)], "")
 	return query{part: part, low: strings.ToLower(part)}
 }

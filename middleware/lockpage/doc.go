@@ -5,10 +5,24 @@
 //	debug.Handle("/debug/locks", page)
 //
 // The page begins with one sentence: which lock looks stuck, whose work goes on
-// without its lock, which job needs attention, or that nobody waits.
+// without its lock, which job needs attention, or that nobody waits. It links to any further problems.
 // Below it are the locks of the last five
 // minutes, and one lock in detail behind each name. A search changes only these lists.
 // Nothing on the page changes a lock. It shows the command that does.
+//
+// # Live updates
+//
+// The page updates itself every second, and keeps the focus, the selection and the scroll position. It says so whenever
+// it is not up to date:
+//
+//   - After 8 seconds without an update, a notice gives the time of the last one. The page keeps trying.
+//   - A list keeps its order while the pointer, the focus or a selection is in it. Its figures still change, except
+//     in rows that have left the list, which are in italics. A search applies at once, also on a paused page.
+//   - A paragraph or row with selected text stays as it is, until the headline names another problem or none.
+//   - Beyond 16 viewers, each further one gets an update every 4 seconds.
+//
+// A hidden tab is not updated and does not count as a viewer. Without HTTP/2, a browser opens only six connections
+// to one host, so it can show at most five windows of the page at once.
 //
 // # What the page knows
 //
@@ -42,7 +56,8 @@
 // With [Store] the page lists the jobs of package job, each with a strip of its last 20 runs. Those
 // that are not healthy come first, and make the headline unless a lock or the store is in trouble.
 // The table has 50 rows, and the search finds the others. A job's name leads to its history.
-// A job that runs again after a failure still needs attention, and shows that failure.
+// A job that runs again after a failure still needs attention, and shows that failure. The store keeps 256 bytes
+// of an error. A longer one ends in an ellipsis, and the page names the process that has the whole text.
 //
 // For a job of guard.OncePer the page shows who ran it last, when, and whether that run is
 // running, has succeeded or has failed, with its error. A run is shown as dead if it has not

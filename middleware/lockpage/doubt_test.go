@@ -20,7 +20,7 @@ func TestAStoreThatHangsDoesNotAnswer(t *testing.T) {
 		f.link.freeze()
 		html := ask(f.page, "").Body.String()
 		assert.Contains(t, html, "Lock store does not answer, since 00:00:10")
-		assert.Contains(t, html, `<h1 aria-live="polite">The lock store does not answer</h1>`, "one lost answer is no alarm")
+		assert.Contains(t, html, `<h1 id="headline" aria-live="polite">The lock store does not answer</h1>`, "one lost answer is no alarm")
 		assert.NotContains(t, html, "answers in")
 
 		got := f.watch("", 5*time.Second)

@@ -72,7 +72,7 @@ func TestHeadline(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			tc.now = noon
 			st := tell(&tc.snapshot)
-			assert.Equal(t, tc.want, st.Name+st.Says)
+			assert.Equal(t, tc.want, st.Title())
 			isUndecided := st.Says == " has waiters" || tc.service.failed == 1
 			assert.Equal(t, !strings.HasPrefix(st.Says, "No") && !isUndecided, st.Alert)
 		})

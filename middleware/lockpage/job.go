@@ -84,11 +84,9 @@ func byLocalClock(run *runs.Run, storeTime time.Time) *runs.Run {
 
 // failedRun describes a RunFailed event, so that a failure in this process shows without a store.
 func (c *call) failedRun(e guard.Event) *runs.Run {
-	const maxError = 256 // bytes, as in the store's record
 	run := &runs.Run{State: runs.StateOf(cmp.Or(e.Verdict, guard.Failed)), Token: e.Token, Holder: e.Label, Began: c.granted, Ended: e.At}
 	if e.Err != nil && !c.page.hide { // The text may contain the name.
-		text := e.Err.Error()
-		run.Error = strings.Clone(strings.ToValidUTF8(text[:min(len(text), maxError)], "?"))
+		run.Error = strings.Clone(runs.ShortenError(e.Err.Error()))
 	}
 	return run
 }
@@ -159,7 +157,7 @@ func (st *story) addRun(run *runs.Run, now time.Time) {
 	if run == nil {
 		return
 	}
-	outcome := fact{What: "Last run", Is: visible(string(run.State)), More: visibleLines(run.Error)}
+	outcome := fact{What: "Last run", Is: visible(string(run.State)), More: runError(run.Error, run.Holder)}
 	if run.Vanished() {
 		outcome.More = "it stopped reporting before it recorded an outcome"
 	}
@@ -182,5 +180,5 @@ func (st *story) addEarlierRun(run *runs.Run, now time.Time) {
 		return
 	}
 	st.Alert = true
-	st.Facts = append([]fact{{What: "Last result", Is: runSummary(run, now), More: visibleLines(run.Error)}}, st.Facts...)
+	st.Facts = append([]fact{{What: "Last result", Is: runSummary(run, now), More: runError(run.Error, run.Holder)}}, st.Facts...)
 }

@@ -35,7 +35,7 @@ func (e *jobEntry) problem() (says string, lead []word) {
 	}
 	holder, cause := visible(last.Holder), say(".")
 	if last.Error != "" {
-		cause = say(": *", visibleLines(last.Error))
+		cause = say(": *", runError(last.Error, last.Holder))
 	}
 	switch state {
 	case job.Failed:

@@ -19,8 +19,8 @@ type jobSelection struct {
 	one                   *jobEntry // the job that was asked for by name
 
 	// These are for the headline, so a search does not change them.
-	known, unhealthy int
-	worst            *jobEntry
+	known     int
+	unhealthy []*jobEntry
 }
 
 func (p *Page) selectJobs(ctx context.Context, q query, reachable bool) (sel jobSelection) {
@@ -36,8 +36,7 @@ func (p *Page) selectJobs(ctx context.Context, q query, reachable bool) (sel job
 	for i := range scan.entries {
 		e := &scan.entries[i]
 		if e.needsAttention() {
-			sel.unhealthy++
-			sel.worst = cmp.Or(sel.worst, e)
+			sel.unhealthy = append(sel.unhealthy, e)
 		}
 		if !q.fits(e.Name) {
 			continue
@@ -66,6 +65,7 @@ type jobRow struct {
 	State          string
 	Bad            bool
 	Last, Error    string
+	IsErrorCut     bool
 	Strip          strip
 }
 
@@ -117,7 +117,7 @@ func (e *jobEntry) row(now time.Time) jobRow {
 	if last.State == "" {
 		return r
 	}
-	r.Last, r.Error = e.relative(last.Began, now)+" on "+visible(last.Holder), visibleLines(last.Error)
+	r.Last = e.relative(last.Began, now) + " on " + visible(last.Holder)
 	if last.State == job.Missed {
 		r.Last = "left out " + missedTimes(last)
 	} else if last.Missed > 0 {
@@ -127,8 +127,8 @@ func (e *jobEntry) row(now time.Time) jobRow {
 	}
 	if f := e.failure; f.State != "" {
 		r.Last += "; last result: " + string(f.State)
-		r.Error = cmp.Or(r.Error, visibleLines(f.Error))
 	}
+	r.Error, r.IsErrorCut = excerpt(cmp.Or(runError(last.Error, last.Holder), runError(e.failure.Error, e.failure.Holder)))
 	return r
 }
 
@@ -168,7 +168,7 @@ func (e *jobEntry) history(now time.Time) (rows []runRow) {
 	for _, run := range e.Runs {
 		r := runRow{
 			Due: clock(cmp.Or(run.Due, run.Began), now), State: visible(string(run.State)), Bad: !run.State.Healthy(),
-			Began: clock(run.Began, now) + " on " + visible(run.Holder), Took: runDuration(run), Error: visibleLines(run.Error),
+			Began: clock(run.Began, now) + " on " + visible(run.Holder), Took: runDuration(run), Error: runError(run.Error, run.Holder),
 		}
 		switch {
 		case run.Missed > 0:

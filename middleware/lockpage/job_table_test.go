@@ -139,7 +139,7 @@ func TestTenThousandJobsAreReadRarelyAndInTheBackground(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		got := read(t, page, "")
-		assert.Contains(t, got, "yearly has failed, and 1 more\n")
+		assert.Contains(t, got, "yearly has failed Also: zones has failed\n")
 		assert.Contains(t, got, "9,950 more not shown")
 		assert.Less(t, ask(page, "").Body.Len(), 50_000)
 		assert.Contains(t, read(t, page, "q=TENANT-9996"), "tenant-9996@every")

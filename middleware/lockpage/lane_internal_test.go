@@ -105,11 +105,3 @@ func TestTallyForgetsAfterFiveMinutes(t *testing.T) {
 	assert.Equal(t, 10*time.Second, p.longest(6*time.Minute))
 	assert.Equal(t, 2*time.Second, p.longest(7*time.Minute))
 }
-
-func TestOnlyRowsThatChangedAreSent(t *testing.T) {
-	before := view{List: &list{Rows: []row{{Key: "a"}, {Key: "b", Waiting: "1"}}}}
-	now := view{List: &list{Rows: []row{{Key: "b", Waiting: "2"}, {Key: "c"}, {Key: "a"}}}}
-	sent := now.since(&before).List.Rows
-	assert.Equal(t, []bool{false, false, true}, []bool{sent[0].Same, sent[1].Same, sent[2].Same})
-	assert.False(t, now.List.Rows[2].Same, "the next message is compared with it")
-}

@@ -11,37 +11,38 @@ import (
 
 // How streams work.
 const (
-	maxStreams = 16 // of all who watch
-	every      = time.Second
-	patience   = 10 * time.Second // for a browser that does not read
+	maxStreams   = 16 // of all who watch
+	every        = time.Second
+	everyInCrowd = 4 * time.Second  // for those beyond maxStreams; well below MAX_SILENCE of page.js
+	patience     = 10 * time.Second // for a browser that does not read
 )
 
-// stream sends what has changed once a second, until the browser leaves or the server shuts
-// down.
+var crowded = fmt.Sprintf("%d other viewers already get live updates, which is the limit. This page refreshes every %s until one of them leaves.",
+	maxStreams, brief(everyInCrowd))
+
+// stream sends the page once a second, until the browser leaves or the server shuts down. A viewer
+// beyond maxStreams gets it once, and is told when to ask again.
 func (p *Page) stream(w http.ResponseWriter, r *http.Request, q query) {
+	w.Header().Set("Content-Type", "text/event-stream")
+	w.Header().Set("X-Accel-Buffering", "no") // nginx would otherwise hold the events back until its buffer is full.
 	select {
 	case p.live <- struct{}{}:
 		defer func() { <-p.live }()
 	default:
-		http.Error(w, "Too many watch already.", http.StatusServiceUnavailable)
+		v := show(p.collect(r.Context(), q), q)
+		v.Crowded = crowded
+		_, _ = fmt.Fprintf(w, "retry: %d\n", everyInCrowd.Milliseconds())
+		_ = sendEvent(w, v) // The browser may have left.
 		return
 	}
 	ctx, stop := p.servers.follow(r)
 	defer stop()
-	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set("X-Accel-Buffering", "no") // nginx would otherwise hold the events back until its buffer is full.
-	out := http.NewResponseController(w)
 	tick := time.NewTicker(every)
 	defer tick.Stop()
-	var last view
 	for {
-		v := show(p.collect(ctx, q), q)
-		lines := dataLines.Replace(string(render("live", v.since(&last))))
-		_ = out.SetWriteDeadline(time.Now().Add(patience)) // the server's own would end the stream
-		if _, err := fmt.Fprintf(w, "data: %s\n\n", lines); err != nil || out.Flush() != nil {
+		if err := sendEvent(w, show(p.collect(ctx, q), q)); err != nil {
 			return
 		}
-		last = v
 		select {
 		case <-ctx.Done():
 			return
@@ -50,26 +51,18 @@ func (p *Page) stream(w http.ResponseWriter, r *http.Request, q query) {
 	}
 }
 
+func sendEvent(w http.ResponseWriter, v view) error {
+	out := http.NewResponseController(w)
+	_ = out.SetWriteDeadline(time.Now().Add(patience)) // The server's own would end the stream.
+	lines := dataLines.Replace(string(render("live", v)))
+	if _, err := fmt.Fprintf(w, "data: %s\n\n", lines); err != nil {
+		return err
+	}
+	return out.Flush()
+}
+
 // dataLines makes a text the data of one event. A carriage return ends a line there, too.
 var dataLines = strings.NewReplacer("\n", "\ndata: ", "\r", "&#13;")
-
-// since marks the rows that were the same before.
-func (v view) since(last *view) view {
-	if v.List == nil || last.List == nil {
-		return v
-	}
-	before := make(map[string]row, len(last.List.Rows))
-	for _, r := range last.List.Rows {
-		before[r.Key] = r
-	}
-	l := *v.List
-	l.Rows = append([]row(nil), l.Rows...)
-	for i, r := range l.Rows {
-		l.Rows[i].Same = before[r.Key] == r
-	}
-	v.List = &l
-	return v
-}
 
 // shutdowns ends the streams of a server that shuts down, which would otherwise wait for them.
 type shutdowns struct {

@@ -1,87 +1,139 @@
-'use strict';
-// Keeps the page up to date. The server sends <span id=status> and <main> anew whenever
-// something has changed; a row of the list that has not is sent empty, marked data-same.
-const root = document.documentElement, find = document.querySelector('input[type=search]');
-let source, paused = false, query = location.search.slice(1);
+// Receives the server's updates, works the controls, and says so whenever the page is not up to date.
 
-// become makes a look like b. What is alike stays, with its focus and selection.
-function become(a, b) {
-  if (a.nodeName !== b.nodeName) return a.replaceWith(b);
-  if (a.nodeType !== Node.ELEMENT_NODE) { if (a.data !== b.data) a.data = b.data; return; }
-  if (a.nodeName === 'BUTTON' || b.hasAttribute('data-same')) return;
-  for (const { name } of [...a.attributes]) if (!b.hasAttribute(name)) a.removeAttribute(name);
-  for (const { name, value } of b.attributes) if (a.getAttribute(name) !== value) a.setAttribute(name, value);
-  if (a.nodeName === 'TBODY' && b.querySelector('[data-key]')) return rows(a, b);
-  const now = [...a.childNodes], next = [...b.childNodes];
-  next.forEach((n, i) => now[i] ? become(now[i], n) : a.append(n));
-  now.slice(next.length).forEach(n => n.remove());
+const MAX_SILENCE = 8000; // milliseconds without an update
+const TYPING_PAUSE = 150;
+const CONFIRMATION_TIME = 2000;
+
+const HELD_BACK = {
+  list: 'The order of this list is held back while you point at it or use it.',
+  selection: 'The selected text is held back. It is updated when you clear the selection.',
+};
+
+const root = document.documentElement;
+const searchField = document.querySelector('input[type=search]');
+
+let source, watchdog, typing;
+let isPaused = false;
+let query = location.search.slice(1);
+let shownQuery = query;
+
+// say writes into a live region. A screen reader would repeat a text that is written again.
+function say(id, text) {
+  const region = document.getElementById(id);
+  if (region.textContent !== text) region.textContent = text;
 }
 
-// rows are known by their keys. They stay where they are while somebody is about to use one.
-function rows(a, b) {
-  a.querySelectorAll('tr:not([data-key])').forEach(r => r.remove()); // Another table was here.
-  const known = new Map([...a.children].map(r => [r.dataset.key, r]));
-  const busy = a.matches(':hover, :focus-within');
-  for (const next of [...b.children]) {
-    const row = known.get(next.dataset.key);
-    if (row) become(row, next);
-    if (!row || !busy) a.append(row || next);
-    known.delete(next.dataset.key);
-  }
-  if (!busy) for (const gone of known.values()) gone.remove();
+function lastUpdate() {
+  return document.getElementById('main').dataset.time + ' UTC';
 }
 
-function update(html) {
-  const next = document.createElement('template');
-  next.innerHTML = html;
-  for (const e of [...next.content.children]) become(document.getElementById(e.id), e);
-  document.title = document.getElementById('main').dataset.title;
+// showLost takes the reason why updates have stopped, or '' if they have not.
+function showLost(reason) {
+  say('lost', reason && `${reason} The last update was at ${lastUpdate()}.`);
+  root.classList.toggle('lost', reason !== '');
+  document.title = (reason && 'No updates · ') + document.getElementById('main').dataset.title;
 }
 
-// Browsers open few connections to one host, so a tab that nobody sees has none.
+function showHeldBack(what) {
+  say('held', isPaused ? `Paused. The last update was at ${lastUpdate()}.` : HELD_BACK[what] ?? '');
+}
+
+// connect replaces the stream. Browsers open few connections to one host, so a tab that nobody sees has none.
+// A paused page has one only until a search is answered.
 function connect() {
   source?.close();
-  source = null;
-  if (paused || document.hidden) return;
+  clearTimeout(watchdog);
+  const needsUpdate = !isPaused || query !== shownQuery;
+  if (document.hidden || !needsUpdate) return;
+
+  let hasDelivered = false;
   source = new EventSource('?live&' + query);
-  source.onmessage = e => { root.classList.remove('lost'); update(e.data); };
-  source.onerror = e => {
-    root.classList.add('lost');
-    if (e.target.readyState === EventSource.CLOSED) setTimeout(() => e.target === source && connect(), 5000);
+  source.onmessage = event => {
+    hasDelivered = true;
+    receive(event.data);
   };
+  source.onerror = () => {
+    if (!hasDelivered) showFailure(); // A stream that has worked may end, since the browser opens the next.
+    hasDelivered = false;
+  };
+  expectUpdate();
+}
+
+function receive(html) {
+  const heldBack = update(html, query !== shownQuery);
+  shownQuery = query;
+  showLost('');
+  showHeldBack(heldBack);
+  if (isPaused) connect();
+  else expectUpdate();
+}
+
+// The browser closes a stream for good if the answer is an error or a login page.
+function showFailure() {
+  const isRefused = source.readyState === EventSource.CLOSED;
+  showLost(isRefused ? 'The service or a proxy refuses updates. Reload the page to see why.' : 'Connection lost. The service does not answer.');
+}
+
+// A frozen service and a dead link leave the connection open, so only a timer can notice them.
+function expectUpdate() {
+  clearTimeout(watchdog);
+  watchdog = setTimeout(() => {
+    showFailure();
+    if (source.readyState === EventSource.CONNECTING) expectUpdate();
+    else connect();
+  }, MAX_SILENCE);
+}
+
+function togglePause(button) {
+  isPaused = !isPaused;
+  button.setAttribute('aria-pressed', isPaused);
+  button.textContent = isPaused ? 'Paused' : 'Pause';
+  showHeldBack('');
+  connect();
+}
+
+function search() {
+  clearTimeout(typing);
+  query = searchField.value && 'q=' + encodeURIComponent(searchField.value);
+  history.replaceState(null, '', '?' + query);
+  connect();
+}
+
+async function copy(button) {
+  const isCopied = await writeToClipboard(button.previousElementSibling);
+  button.textContent = isCopied ? 'Copied' : 'Failed';
+  say('copied', isCopied ? 'The command is copied.' : 'The browser did not copy the command. It is selected, so copy it yourself.');
+  setTimeout(() => {
+    button.textContent = 'Copy';
+    say('copied', '');
+  }, CONFIRMATION_TIME);
+}
+
+// writeToClipboard leaves the text selected if it fails. Over plain HTTP only localhost has navigator.clipboard.
+async function writeToClipboard(code) {
+  try {
+    await navigator.clipboard.writeText(code.textContent);
+    return true;
+  } catch {
+    getSelection().selectAllChildren(code);
+    const isCopied = document.execCommand('copy');
+    if (isCopied) getSelection().removeAllRanges();
+    return isCopied;
+  }
 }
 
 document.addEventListener('visibilitychange', connect);
-document.addEventListener('click', async e => {
-  const b = e.target.closest('button');
-  if (b?.matches('[data-copy]')) {
-    await copy(b.previousElementSibling);
-    b.textContent = 'Copied';
-    setTimeout(() => { b.textContent = 'Copy'; }, 1500);
-  }
-  if (b?.matches('[data-pause]')) {
-    paused = !paused;
-    b.setAttribute('aria-pressed', paused);
-    b.textContent = paused ? 'Paused' : 'Pause';
-    connect();
-  }
+document.addEventListener('click', ({ target }) => {
+  if (target.matches('[data-copy]')) copy(target);
+  if (target.matches('[data-pause]')) togglePause(target);
 });
-
-// copy works without the clipboard's own interface too, which plain HTTP has only on localhost.
-async function copy(code) {
-  if (navigator.clipboard) return navigator.clipboard.writeText(code.textContent);
-  getSelection().selectAllChildren(code);
-  document.execCommand('copy');
-}
-
-let typing;
-find.addEventListener('input', () => {
+searchField.addEventListener('input', () => {
   clearTimeout(typing);
-  typing = setTimeout(() => {
-    query = find.value && 'q=' + encodeURIComponent(find.value);
-    history.replaceState(null, '', '?' + query);
-    connect();
-  }, 200);
+  typing = setTimeout(search, TYPING_PAUSE);
+});
+searchField.form.addEventListener('submit', event => {
+  event.preventDefault(); // A reload would end a pause.
+  search();
 });
 
 root.classList.add('live');

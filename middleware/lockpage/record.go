@@ -51,6 +51,7 @@ type lock struct {
 
 // loss is a lease that ended before the work under it did.
 type loss struct {
+	serial int // It tells the losses of one lock apart.
 	name   string
 	at     time.Time
 	reason string
@@ -133,6 +134,9 @@ func (r *record) class(label string) *tally {
 
 // lose remembers a loss. Work that still runs is forgotten last.
 func (r *record) lose(l *loss) {
+	if n := len(r.losses); n > 0 {
+		l.serial = r.losses[n-1].serial + 1
+	}
 	if len(r.losses) >= maxLosses {
 		drop := 0
 		for i, old := range r.losses {

@@ -193,13 +193,18 @@ func TestShutdownEndsStreams(t *testing.T) {
 	assert.NoError(t, server.Config.Shutdown(ctx))
 }
 
-func TestSixteenMayWatch(t *testing.T) {
+func TestBeyondSixteenViewersEachGetsOneUpdateAndTheReason(t *testing.T) {
 	server := serve(t, lockpage.New())
 	for range 16 {
 		status, messages := watch(t, server.URL)
 		require.Equal(t, http.StatusOK, status)
-		<-messages
+		assert.NotContains(t, <-messages, "viewers")
 	}
-	status, _ := watch(t, server.URL)
-	assert.Equal(t, http.StatusServiceUnavailable, status)
+	status, messages := watch(t, server.URL)
+	assert.Equal(t, http.StatusOK, status)
+	var all strings.Builder
+	for message := range messages {
+		all.WriteString(message)
+	}
+	assert.Equal(t, 1, strings.Count(all.String(), "16 other viewers already get live updates"))
 }

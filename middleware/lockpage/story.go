@@ -4,15 +4,33 @@ import "time"
 
 // story is the upper part of the page: the headline, and what belongs to it.
 type story struct {
-	Alert bool
-	Name  string // of the lock that the headline is about, "" if it is about none
-	Says  string // the rest of the headline. No ticking number is in it: screen readers read it out
-	Lead  []word
-	Facts []fact
-	Bars  *bars
-	Note  string
-	Past  *bars // the last calls of one lock
-	Do    []advice
+	Alert  bool
+	Name   string    // of the lock that the headline is about, "" if it is about none
+	Says   string    // the rest of the headline. No ticking number is in it: screen readers read it out
+	Others []mention // The headline goes on with these.
+	More   int       // problems beside the headline's own
+	Lead   []word
+	Facts  []fact
+	Bars   *bars
+	Note   string
+	Past   *bars // the last calls of one lock
+	Do     []advice
+}
+
+// Title is the headline for a browser tab, which has no room to name further problems.
+func (st story) Title() string {
+	if st.More > 0 {
+		return st.Name + st.Says + ", and " + number(st.More) + " more"
+	}
+	return st.Name + st.Says
+}
+
+// Subject tells one story from the next. Calm stories count as one, since they can alternate every second.
+func (st story) Subject() string {
+	if !st.Alert && st.Name == "" {
+		return ""
+	}
+	return st.Title()
 }
 
 type fact struct {
@@ -22,21 +40,18 @@ type fact struct {
 
 // tell returns the story of a snapshot.
 func tell(s *snapshot) story {
-	found := troubles(s)
+	found, jobs := troubles(s), s.jobs.unhealthy
 	var st story
 	switch {
 	case len(found) > 0:
-		st = tellTrouble(s, found[0])
-	case s.jobs.unhealthy > 0:
-		st = tellJob(s.jobs.worst, s.now)
-		st.Do = s.forget(s.jobs.worst)
+		st, found = tellTrouble(s, found[0]), found[1:]
+	case len(jobs) > 0:
+		st = tellJob(jobs[0], s.now)
+		st.Do, jobs = s.forget(jobs[0]), jobs[1:]
 	default:
 		return calm(s)
 	}
-	st.Alert = true
-	if more := len(found) + s.jobs.unhealthy - 1; more > 0 {
-		st.Says += ", and " + number(more) + " more"
-	}
+	st.Alert, st.Others, st.More = true, mentions(s, found, jobs), len(found)+len(jobs)
 	return st
 }
 

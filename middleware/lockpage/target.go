@@ -35,6 +35,8 @@ func targetOf(s guard.Store) (t target) {
 	switch {
 	case t.kind == "":
 		t.unreachable = true
+	case t.kind == optional.DemoTarget:
+		t.setup = " This is an example: no command can reach the demo, which keeps its locks in memory."
 	case len(urls) > 0:
 	case t.kind == "Redlock":
 		t.setup = setup + "the URLs of all servers of the Redlock, separated by commas."
@@ -44,6 +46,11 @@ func targetOf(s guard.Store) (t target) {
 		t.setup = setup + "the URL of " + t.kind + "."
 	}
 	return t
+}
+
+// advise returns the advice to run a line of the holdfast command.
+func (t target) advise(what, line, why string) advice {
+	return advice{What: what, Command: line, Why: why + t.setup, IsExample: t.kind == optional.DemoTarget}
 }
 
 // breakCommand returns the store's own command, or "" if it has none that survives being pasted.

@@ -15,6 +15,8 @@ type view struct {
 	Service string
 	Silent  bool // the service does not answer, or refuses the page
 	Clock   string
+	Time    string // Clock with the date
+	Crowded string // why this viewer gets fewer updates
 	Find    string
 	One     bool // the page is about one lock
 	Story   story
@@ -36,6 +38,7 @@ type list struct {
 }
 
 type lossRow struct {
+	Key             int
 	Name            name
 	When, Why, Then string
 	Runs            bool
@@ -65,7 +68,8 @@ func nameOf(s string) name {
 
 // show turns a snapshot into what is to be seen.
 func show(s snapshot, q query) view {
-	v := view{Self: visible(s.self), Clock: s.now.UTC().Format("15:04:05"), Find: q.part, Footer: footer(&s)}
+	v := view{Self: visible(s.self), Find: q.part, Footer: footer(&s)}
+	v.Clock, v.Time = s.now.UTC().Format(time.TimeOnly), s.now.UTC().Format(time.DateTime)
 	v.Service, v.Silent = s.service.say(s.now)
 	if s.one != nil {
 		v.One, v.Story = true, tellOne(&s, s.one)
@@ -76,7 +80,10 @@ func show(s snapshot, q query) view {
 	}
 	v.Story, v.Jobs = tell(&s), s.jobTable()
 	for _, l := range s.losses {
-		v.Losses = append(v.Losses, lossRow{nameOf(l.name), brief(s.now.Sub(l.at)) + " ago", l.why(), l.then(s.now), l.runsOn(s.now)})
+		v.Losses = append(v.Losses, lossRow{
+			Key: l.serial, Name: nameOf(l.name),
+			When: brief(s.now.Sub(l.at)) + " ago", Why: l.why(), Then: l.then(s.now), Runs: l.runsOn(s.now),
+		})
 	}
 	if s.used || s.known > 0 || q.part != "" {
 		v.List = s.list(q)
@@ -141,7 +148,7 @@ func (s *snapshot) list(q query) *list {
 	return t
 }
 
-// key tells rows apart in the browser.
+// key makes a part of an element's id from any text.
 func key(name string) string {
 	h := fnv.New64a()
 	h.Write([]byte(name))

@@ -8,7 +8,7 @@ import (
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
 
-// row is a lock in the list. Two rows that look alike are equal.
+// row is a lock in the list.
 type row struct {
 	Key     string
 	Name    name
@@ -19,7 +19,6 @@ type row struct {
 	Queued  string // other processes
 	Longest string
 	Picture picture
-	Same    bool // the browser has it already
 }
 
 // IsLong reports whether State may be cut off, and so needs a tooltip.

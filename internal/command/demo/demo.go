@@ -39,8 +39,9 @@ at. All keys begin with "holdfast-demo:" and are removed at the end, even after
 Ctrl-C. With any other store the replicas and the stock stay in this process, and
 the names of the locks begin with "holdfast-demo/".
 
-With --serve the replicas sell under the lock until Ctrl-C, and a web page at that
-address shows who waits for whom. One replica gets stuck now and then.
+With --serve the replicas sell under the lock and run two jobs until Ctrl-C, and a
+web page at that address shows who waits for whom. Now and then a replica gets stuck
+or a job fails. The commands on the page are examples, which cannot reach the demo.
 
   --serve ADDR  for example localhost:8080
 

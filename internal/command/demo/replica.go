@@ -37,13 +37,13 @@ type replica struct {
 
 // newReplica has its own Guard over store, as every process has. A nil store
 // means that it works without a lock.
-func newReplica(s shelf, store guard.Store, more ...guard.Option) (*replica, error) {
+func newReplica(s shelf, store guard.Store) (*replica, error) {
 	r := &replica{shelf: s, meter: &meter{report: newReport()}}
 	if store == nil {
 		return r, nil
 	}
 	var err error
-	if r.locks, err = guard.New(store, append([]guard.Option{guard.TTL(leaseTTL), guard.Observe(r.meter)}, more...)...); err == nil {
+	if r.locks, err = guard.New(store, guard.TTL(leaseTTL), guard.Observe(r.meter)); err == nil {
 		r.products = r.locks.Class("product")
 		err = r.products.Err()
 	}

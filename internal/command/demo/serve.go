@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"sync"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/internal/optional"
 	"github.com/holdfast-go/holdfast/internal/timers"
 	"github.com/holdfast-go/holdfast/middleware/lockpage"
 )
@@ -19,12 +21,22 @@ import (
 const (
 	orderEvery = 100 * time.Millisecond // for each replica
 	slowly     = 40 * time.Millisecond  // a payment that can be watched
-	stuckAfter = 5 * time.Second
-	stuckFor   = time.Minute
+	stuckAfter = 2 * time.Second
+	stuckFor   = 45 * time.Second
+	stuckEvery = time.Minute
 )
 
-// show lets the replicas sell, and shows the locks of the first replica on a web page until ctx ends. The last replica gets
-// stuck in mid-work for a minute, works for a minute, and so on.
+// exampleStore makes the page show its commands, although none can reach a store in this process.
+type exampleStore struct{ guard.Store }
+
+func (s exampleStore) Unwrap() guard.Store { return s.Store }
+
+func (exampleStore) CommandTarget() (kind string, urls, flags []string) {
+	return optional.DemoTarget, nil, nil
+}
+
+// show lets the replicas sell and run jobs, and shows the locks of the first replica on a web page until ctx ends. The last
+// replica gets stuck in mid-work once a minute.
 func show(ctx context.Context, in input, addr string, out io.Writer) error {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -32,7 +44,7 @@ func show(ctx context.Context, in input, addr string, out io.Writer) error {
 	}
 	store := memstore.New()
 	anybody := func(*http.Request) bool { return true } // The data is made up.
-	page := lockpage.New(lockpage.Store(store), lockpage.Allow(anybody))
+	page := lockpage.New(lockpage.Store(exampleStore{store}), lockpage.Allow(anybody))
 	server := &http.Server{Handler: page, ReadHeaderTimeout: time.Second}
 	var all sync.WaitGroup
 	all.Go(func() { err = server.Serve(listener) })
@@ -42,18 +54,20 @@ func show(ctx context.Context, in input, addr string, out io.Writer) error {
 		m.units[sku] *= 1_000_000 // for days
 	}
 	began, product := time.Now(), in.hottest()
+	quiet := slog.New(slog.DiscardHandler) // The page shows the failures of jobs.
 	for i := range replicas {
-		opts := []guard.Option{guard.TTL(30 * time.Second), guard.Label(fmt.Sprintf("replica-%d", i+1))}
+		opts := []guard.Option{guard.TTL(30 * time.Second), guard.Label(fmt.Sprintf("replica-%d", i+1)), guard.Observe(guard.Log(quiet))}
 		if i == 0 {
 			opts = append(opts, guard.Observe(page))
 		}
-		r, err := newReplica(m, store, opts...)
+		locks, err := guard.New(store, opts...)
 		if err != nil {
 			return err
 		}
+		r := &replica{shelf: m, locks: locks, products: locks.Class("product")} // A meter would grow for as long as it runs.
 		r.midWork = func(o order) {
 			pause := slowly
-			if age := (time.Since(began) - stuckAfter) % (2 * stuckFor); i == replicas-1 && o.sku == product && age > 0 && age < stuckFor {
+			if age := (time.Since(began) - stuckAfter) % stuckEvery; i == replicas-1 && o.sku == product && age > 0 && age < stuckFor {
 				pause = stuckFor - age
 			}
 			select {
@@ -62,8 +76,9 @@ func show(ctx context.Context, in input, addr string, out io.Writer) error {
 			}
 		}
 		all.Go(func() { r.open(ctx, in.share(i, replicas)) })
+		all.Go(func() { runJobs(ctx, locks) })
 	}
-	fmt.Fprintf(out, "The locks of replica-1 are on http://%s\n\nreplica-%d gets stuck every other minute, and the page says so after 10 seconds.\nCtrl-C ends it.\n",
+	fmt.Fprintf(out, "The locks of replica-1 are on http://%s\n\nreplica-%d gets stuck once a minute, and the page says so after 10 seconds.\nCtrl-C ends it.\n",
 		listener.Addr(), replicas)
 	<-ctx.Done()
 	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanWithin)

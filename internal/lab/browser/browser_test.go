@@ -16,15 +16,19 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
+
+	"github.com/holdfast-go/holdfast/internal/command/clitest"
 )
 
-// TestMain ends the browser that the tests share.
+// TestMain ends the browser that the tests share. The tests of the demo start this program as the command.
 func TestMain(m *testing.M) {
-	code := m.Run()
-	if stop != nil {
-		stop()
-	}
-	os.Exit(code)
+	clitest.Main(func() int {
+		code := m.Run()
+		if stop != nil {
+			stop()
+		}
+		return code
+	})
 }
 
 var stop func()
@@ -77,7 +81,7 @@ func open(t *testing.T, l look, url string) *tab {
 	ctx, end := chromedp.NewContext(ctx, chromedp.WithListener(b.hear))
 	t.Cleanup(end)
 	require.NoError(t, chromedp.Do(ctx)) // the tab lives as long as the context of the first action
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	t.Cleanup(cancel)
 	b.Context = ctx
 	scheme := map[bool]string{false: "light", true: "dark"}[l.dark]
@@ -129,6 +133,30 @@ func eval[T any](b *tab, expression string) T {
 	value, err := chromedp.Run(b, chromedp.Evaluate[T](expression))
 	require.NoError(b.t, err)
 	return value
+}
+
+// run runs statements in the page.
+func (b *tab) run(statements string) {
+	b.t.Helper()
+	eval[bool](b, "(() => { "+statements+"; return true })()")
+}
+
+// texts returns what is to be seen of the elements that a selector matches.
+func (b *tab) texts(selector string) []string {
+	b.t.Helper()
+	return eval[[]string](b, `[...document.querySelectorAll('`+selector+`')].map(e => e.innerText)`)
+}
+
+func (b *tab) text(selector string) string {
+	b.t.Helper()
+	return eval[string](b, `document.querySelector('`+selector+`').innerText`)
+}
+
+// isInView reports whether all of an element is on the screen.
+func (b *tab) isInView(selector string) bool {
+	b.t.Helper()
+	return eval[bool](b, `(r => r.height > 0 && r.top >= 0 && r.bottom <= innerHeight && r.right <= innerWidth)
+		(document.querySelector('`+selector+`').getBoundingClientRect())`)
 }
 
 // picture returns a PNG of what is to be seen.

@@ -21,8 +21,9 @@ import (
 // site is a page that lives, over a Guard to use.
 type site struct {
 	*httptest.Server
-	locks   *guard.Guard
-	streams atomic.Int32 // that are open
+	locks     *guard.Guard
+	streams   atomic.Int32                     // that are open
+	intercept atomic.Pointer[http.HandlerFunc] // If it is set, it answers the requests for a stream.
 }
 
 func live(t *testing.T) *site {
@@ -34,6 +35,10 @@ func live(t *testing.T) *site {
 		if r.URL.Query().Has("live") {
 			s.streams.Add(1)
 			defer s.streams.Add(-1)
+			if intercept := s.intercept.Load(); intercept != nil {
+				(*intercept)(w, r)
+				return
+			}
 		}
 		page.ServeHTTP(w, r)
 	}))
@@ -53,6 +58,15 @@ func (b *tab) sees(expression string) {
 		yes, err := chromedp.Run(b, chromedp.Evaluate[bool](expression))
 		return err == nil && yes
 	}, time.Minute, 20*time.Millisecond, expression)
+}
+
+// awaitUpdates waits until the page has shown n later times.
+func (b *tab) awaitUpdates(n int) {
+	b.t.Helper()
+	const shownTime = `document.querySelector('main').dataset.time`
+	for range n {
+		b.sees(shownTime + ` > '` + eval[string](b, shownTime) + `'`)
+	}
 }
 
 func (b *tab) press(keys string) {
@@ -126,17 +140,8 @@ func TestAHiddenTabHasNoStream(t *testing.T) {
 	require.Eventually(t, none, time.Minute, 10*time.Millisecond)
 }
 
-func TestTheTabSaysWhenTheProcessIsGone(t *testing.T) {
-	s := live(t)
-	b := open(t, look{width: 1280, height: 900}, s.URL)
-	b.sees(`document.querySelector('h1').textContent === 'No lock yet in this process'`)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	require.NoError(t, s.Config.Shutdown(ctx), "an open tab does not keep a server from ending")
-	b.sees(`document.querySelector('#status').innerText.includes('Connection lost')`)
-}
-
 func TestARealLockGetsStuckAndFreeAgain(t *testing.T) {
+	t.Parallel()
 	s := live(t)
 	for range 5 { // so that it is known how long it usually takes
 		s.use(t, "stock")

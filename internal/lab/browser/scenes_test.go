@@ -42,6 +42,7 @@ var scenes = []struct {
 	{"job", "name=job/export", jobs},
 	{"scheduled", "", scheduled},
 	{"history", "name=billing/export", scheduled},
+	{"failures", "", failures},
 }
 
 func usual(w *world) {

@@ -56,7 +56,7 @@ func TestJobsShowTheirStripsAndErrorsAtBothWidths(t *testing.T) {
 	url := serve(t, scheduled(t, ""))
 	for _, width := range []int64{1280, 390} {
 		b := open(t, look{width: width, height: 1400}, url)
-		assert.Equal(t, "billing/export has failed, and 2 more", eval[string](b, `document.querySelector('h1').innerText`))
+		assert.Equal(t, "billing/export has failed, and 2 more · holdfast", eval[string](b, `document.title`))
 		assert.Contains(t, eval[string](b, `document.querySelector('.lead').innerText`), errExport.Error())
 		assert.Equal(t, []string{"failed", "dead", "overdue", "running", "succeeded", "scheduled"},
 			eval[[]string](b, `[...document.querySelectorAll('.jobs td:nth-child(2)')].map(e => e.innerText)`))
@@ -82,6 +82,6 @@ func TestALongNameInTheHeadlineFitsAPhone(t *testing.T) {
 
 func TestSearchingFromAHistoryLeavesNoRunAmongTheJobs(t *testing.T) {
 	b := open(t, look{width: 1280, height: 900}, serve(t, scheduled(t, "name=billing/export")))
-	_, next, _ := strings.Cut(scheduled(t, ""), "</header>")
-	assert.Equal(t, 6, eval[int](b, "update(`"+next+"`); document.querySelectorAll('.jobs tbody tr').length"))
+	b.show(scheduled(t, ""))
+	assert.Len(t, b.texts(".jobs tbody tr"), 6)
 }

@@ -89,7 +89,7 @@ var table = []row{
 	{"middleware/grpcguard", "guard fence internal/credential internal/scope" + gRPC, ""},
 
 	{"internal/command/clitest", "internal/..." + goRedis + testify, "test code"},
-	{"internal/command/demo", "fence/... guard/... middleware/lockpage golang.org/x/term" + shipped + goRedis, "it shows the page"},
+	{"internal/command/demo", "fence/... guard/... internal/optional middleware/lockpage golang.org/x/term" + shipped + goRedis, "it shows the page"},
 	{"internal/command/stores", "internal/advice fence guard/... retry internal/command/cli internal/kubeclient internal/pgdsn github.com/jackc/pgx/v5 github.com/go-sql-driver/mysql golang.org/x/text internal/optional" + goRedis, "the one package that chooses drivers"},
 	{"internal/command/...", "fence/... guard/... retry golang.org/x/sync golang.org/x/term" + shipped + goRedis + system, ""},
 	{"cmd/...", "internal/command/app", "guard/etcdstore builds the same command"},

@@ -1,0 +1,102 @@
+'use strict';
+// Applies an update from the server without taking the reader's place away. Elements are matched by their ids.
+
+// update shows the elements of html in place of those with the same ids. Unless html answers a new search, it
+// leaves alone what the reader is using. It returns what it has held back: 'list', 'selection' or ''.
+function update(html, isNewSearch) {
+  const template = document.createElement('template');
+  template.innerHTML = html;
+  const next = template.content;
+  const selected = isNewSearch ? [] : selectedBlocks(next);
+  const lists = isNewSearch ? [] : listsInUse(selected);
+  const heldLists = lists.filter(list => keepOrder(list, next));
+  const heldBlocks = selected.filter(block => keepText(block, next));
+
+  const restoreFocus = saveFocus();
+  const restoreSelection = saveSelection();
+  for (const part of [...next.children]) {
+    Idiomorph.morph(document.getElementById(part.id), part, { callbacks: { beforeNodeMorphed: needsChange } });
+  }
+  restoreFocus();
+  if (selected.length > 0) restoreSelection();
+
+  if (heldBlocks.length > 0) return 'selection';
+  return heldLists.length > 0 ? 'list' : '';
+}
+
+// The script owns the label of a button.
+function needsChange(shown, next) {
+  return shown.nodeName !== 'BUTTON' && !shown.isEqualNode(next);
+}
+
+// selectedBlocks returns the paragraphs, rows and tables with selected text that the update has too. A new
+// headline about a lock or a job matters more than a selection in the old story.
+function selectedBlocks(next) {
+  const selection = getSelection();
+  if (selection.isCollapsed) return [];
+  const range = selection.getRangeAt(0);
+  const story = document.getElementById('story');
+  const isNewStory = story.dataset.subject !== next.getElementById('story').dataset.subject;
+  const blocks = new Set();
+  const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+  while (texts.nextNode()) {
+    const text = texts.currentNode;
+    const isSelected = range.intersectsNode(text) && text.data.trim() !== '';
+    const isOutdated = isNewStory && story.contains(text);
+    if (isSelected && !isOutdated) blocks.add(text.parentElement.closest('[id]'));
+  }
+  return [...blocks].filter(block => block && (block.matches('tr') || next.getElementById(block.id)));
+}
+
+// listsInUse returns the lists with the pointer, the focus or a selection in them.
+function listsInUse(selected) {
+  const used = [document.activeElement, ...selected];
+  return [...document.querySelectorAll('tbody[id]')].filter(list => list.matches(':hover') || used.some(e => list.contains(e)));
+}
+
+// keepOrder gives the update's version of a list the order that is shown, and reports whether that differs. Rows
+// that have left stay, marked as old. New rows follow, as far as the list does not grow beyond both versions.
+function keepOrder(list, next) {
+  const nextList = next.getElementById(list.id);
+  if (!nextList) return false;
+  const sorted = [...nextList.rows];
+  const kept = [...list.rows].map(row => next.getElementById(row.id) ?? oldCopy(row));
+  const added = sorted.filter(row => !kept.includes(row));
+  const rows = [...kept, ...added].slice(0, Math.max(kept.length, sorted.length));
+  nextList.replaceChildren(...rows);
+  return rows.some((row, i) => row !== sorted[i]);
+}
+
+function oldCopy(row) {
+  const copy = row.cloneNode(true);
+  copy.classList.add('old');
+  return copy;
+}
+
+// keepText puts a block into the update as it is shown, and reports whether that differs.
+function keepText(block, next) {
+  const nextBlock = next.getElementById(block.id);
+  if (!nextBlock || nextBlock.isEqualNode(block)) return false;
+  nextBlock.replaceWith(block.cloneNode(true));
+  return true;
+}
+
+// A node that Idiomorph moves loses its selection, and in some browsers its focus.
+function saveFocus() {
+  const focused = document.activeElement;
+  return () => {
+    if (focused !== document.activeElement) focused.focus({ preventScroll: true });
+  };
+}
+
+function saveSelection() {
+  const selection = getSelection();
+  const { anchorNode, anchorOffset, focusNode, focusOffset } = selection;
+  const exists = (node, offset) => node.isConnected && offset <= (node.length ?? node.childNodes.length);
+  return () => {
+    const hasMoved = selection.anchorNode !== anchorNode || selection.focusNode !== focusNode;
+    if (hasMoved && exists(anchorNode, anchorOffset) && exists(focusNode, focusOffset)) {
+      selection.setBaseAndExtent(anchorNode, anchorOffset, focusNode, focusOffset);
+    }
+  };
+}
