@@ -12,12 +12,10 @@ function update(html, isNewSearch) {
   const heldLists = lists.filter(list => keepOrder(list, next));
   const heldBlocks = selected.filter(block => keepText(block, next));
 
-  const restoreFocus = saveFocus();
   const restoreSelection = saveSelection();
   for (const part of [...next.children]) {
     Idiomorph.morph(document.getElementById(part.id), part, { callbacks: { beforeNodeMorphed: needsChange } });
   }
-  restoreFocus();
   if (selected.length > 0) restoreSelection();
 
   if (heldBlocks.length > 0) return 'selection';
@@ -81,14 +79,7 @@ function keepText(block, next) {
   return true;
 }
 
-// A node that Idiomorph moves loses its selection, and in some browsers its focus.
-function saveFocus() {
-  const focused = document.activeElement;
-  return () => {
-    if (focused !== document.activeElement) focused.focus({ preventScroll: true });
-  };
-}
-
+// Idiomorph never moves the node that has the focus, but it may move one with a selection, which ends that.
 function saveSelection() {
   const selection = getSelection();
   const { anchorNode, anchorOffset, focusNode, focusOffset } = selection;

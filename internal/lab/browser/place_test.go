@@ -87,16 +87,16 @@ func TestASelectionDoesNotHoldBackTheEndOfAnAlarm(t *testing.T) {
 	assert.NotContains(t, b.text("#story"), "inventory-sync")
 }
 
-func TestACommandKeepsItsSelectionAndFocusWhenTheStoryAboveItGrows(t *testing.T) {
+func TestANoteKeepsItsSelectionAndAButtonItsFocusWhenTheStoryGrows(t *testing.T) {
 	whole := stuck(t, "")
 	before, rest, _ := strings.Cut(whole, `<dl id="facts"`)
 	_, after, _ := strings.Cut(rest, "</dl>")
 	b := open(t, look{width: 1280, height: 900}, serve(t, before+after))
 	b.run(`delete Element.prototype.moveBefore; document.querySelector('[data-copy]').focus()`) // Not every browser has that method.
-	b.selectText("code")
+	b.selectText("#note")
 	b.show(whole)
 	require.Contains(t, b.text("#story"), "Held since")
-	assert.Equal(t, "oldfast show stock/sku-2217 --store redis://redis:637", eval[string](b, selectedText))
+	assert.Equal(t, "nd 31 more calls of this process, then checkout-b21a:1 and checkout-c9d0:1", eval[string](b, selectedText))
 	assert.Equal(t, "Copy", eval[string](b, `document.activeElement.textContent`))
 }
 
@@ -129,6 +129,10 @@ func TestThePageDoesNotScrollWhenRowsMoveOrATableAppearsAbove(t *testing.T) {
 		s.use(t, fmt.Sprint("lock-", i))
 	}
 	b.sees(`document.querySelector('.locks .name').title === 'lock-29'`)
+	assert.InDelta(t, 1500, eval[float64](b, `scrollY`), 1)
+
+	s.use(t, "new")
+	b.sees(`document.querySelector('.locks .name').title === 'new'`)
 	assert.InDelta(t, 1500, eval[float64](b, `scrollY`), 1)
 
 	s.loseLease(t, "lost")
