@@ -4,22 +4,26 @@
 //	locks, err := guard.New(store, guard.Observe(page))
 //	debug.Handle("/debug/locks", page)
 //
-// The page begins with one sentence: which lock looks stuck, whose work goes on
-// without its lock, which job needs attention, or that nobody waits. It links to any further problems.
-// Below it are the locks of the last five
-// minutes, and one lock in detail behind each name. A search changes only these lists.
+// The page begins with one sentence: which lock looks stuck, whose work goes on without its lock, which job needs
+// attention, or that nobody waits. It links to any further problems. Below it are the locks of the last five minutes,
+// and one lock in detail behind each name. A search changes only these lists.
 // Nothing on the page changes a lock. It shows the command that does.
 //
 // # Live updates
 //
-// The page updates itself every second, and keeps the focus, the selection and the scroll position. It says so whenever
-// it is not up to date:
+// The page updates itself every second, and keeps the focus, the selection and the scroll position. The button Pause
+// stops the updates. A search applies at once, even then. A notice also appears in these cases:
 //
-//   - After 8 seconds without an update, a notice gives the time of the last one. The page keeps trying.
-//   - A list keeps its order while the pointer, the focus or a selection is in it. Its figures still change, except
-//     in rows that have left the list, which are in italics. A search applies at once, also on a paused page.
-//   - A paragraph or row with selected text stays as it is, until the headline names another problem or none.
-//   - Beyond 16 viewers, each further one gets an update every 4 seconds.
+//   - No update has come for 8 seconds. The notice gives the time of the last one, and the page keeps trying.
+//   - The pointer, the keyboard focus or a selection is in a list. Its rows then keep their places, and their figures
+//     still change. A row that has left the list is in italics until a new one takes its place.
+//   - Text is selected. Its paragraph or row is not updated. The headline always is, and a new one replaces the
+//     text that belongs to it.
+//   - There are 16 viewers already. Each further one gets an update every 4 seconds.
+//   - A deploy has brought another version of the page. It has to be reloaded.
+//
+// An update of a full list takes about 100 KB. On a link that is too slow for that, the page skips updates once it is
+// 8 seconds behind.
 //
 // A hidden tab is not updated and does not count as a viewer. Without HTTP/2, a browser opens only six connections
 // to one host, so it can show at most five windows of the page at once.

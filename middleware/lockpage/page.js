@@ -5,11 +5,12 @@ const TYPING_PAUSE = 150;
 const CONFIRMATION_TIME = 2000;
 
 const HELD_BACK = {
-  list: 'The order of this list is held back while you point at it or use it.',
+  list: 'The order of this list is held back while you use it. Rows in italics are out of date.',
   selection: 'The selected text is held back. It is updated when you clear the selection.',
 };
 
 const root = document.documentElement;
+const version = document.getElementById('footer').dataset.version;
 const searchField = document.querySelector('input[type=search]');
 
 let source, watchdog, typing;
@@ -17,14 +18,19 @@ let isPaused = false;
 let query = location.search.slice(1);
 let shownQuery = query;
 
-// say writes into a live region. A screen reader would repeat a text that is written again.
+// say sets the text of an element. Writing the same text again would end a selection, and a screen reader would repeat it.
 function say(id, text) {
-  const region = document.getElementById(id);
-  if (region.textContent !== text) region.textContent = text;
+  const element = document.getElementById(id);
+  if (element.textContent !== text) element.textContent = text;
 }
 
 function lastUpdate() {
   return document.getElementById('main').dataset.time + ' UTC';
+}
+
+// shownAge includes the offset between the two clocks, so only its changes mean something.
+function shownAge() {
+  return Date.now() - Date.parse(document.getElementById('main').dataset.time.replace(' ', 'T') + 'Z');
 }
 
 // showLost takes the reason why updates have stopped, or '' if they have not.
@@ -47,10 +53,14 @@ function connect() {
   if (document.hidden || !needsUpdate) return;
 
   let hasDelivered = false;
+  let firstAge;
   source = new EventSource('?live&' + query);
   source.onmessage = event => {
     hasDelivered = true;
+    if (!event.data.includes(`data-version="${version}"`)) return rejectUpdate();
     receive(event.data);
+    firstAge ??= shownAge();
+    if (shownAge() - firstAge > MAX_SILENCE) connect(); // Updates have piled up on a slow link.
   };
   source.onerror = () => {
     if (!hasDelivered) showFailure(); // A stream that has worked may end, since the browser opens the next.
@@ -62,16 +72,23 @@ function connect() {
 function receive(html) {
   const heldBack = update(html, query !== shownQuery);
   shownQuery = query;
+  say('self', document.getElementById('main').dataset.self); // Behind a load balancer, a new stream may reach another process.
   showLost('');
   showHeldBack(heldBack);
   if (isPaused) connect();
   else expectUpdate();
 }
 
+// rejectUpdate is for one that does not fit this script and style sheet. A reload could loop during a rolling deploy.
+function rejectUpdate() {
+  showLost('The service now runs another version of holdfast. Reload the page.');
+  expectUpdate();
+}
+
 // The browser closes a stream for good if the answer is an error or a login page.
 function showFailure() {
   const isRefused = source.readyState === EventSource.CLOSED;
-  showLost(isRefused ? 'The service or a proxy refuses updates. Reload the page to see why.' : 'Connection lost. The service does not answer.');
+  showLost(isRefused ? 'The service or a proxy answers with an error.' : 'Connection lost. The service does not answer.');
 }
 
 // A frozen service and a dead link leave the connection open, so only a timer can notice them.
@@ -88,6 +105,7 @@ function togglePause(button) {
   isPaused = !isPaused;
   button.setAttribute('aria-pressed', isPaused);
   button.textContent = isPaused ? 'Paused' : 'Pause';
+  showLost('');
   showHeldBack('');
   connect();
 }

@@ -237,7 +237,7 @@ func TestASearchChangesOnlyTheLists(t *testing.T) {
 			assert.Contains(t, got, "1 with “zebu” in the name")
 			assert.NotContains(t, got, "\na | ")
 			assert.NotContains(t, got, "Jobs")
-			assert.Equal(t, top(f, ""), top(f, "q=zebu"))
+			assert.Equal(t, top(f, ""), strings.Replace(top(f, "q=zebu"), "Found 1 lock and 0 jobs\n", "", 1))
 		})
 	}
 }

@@ -30,7 +30,7 @@ func (st story) Subject() string {
 	if !st.Alert && st.Name == "" {
 		return ""
 	}
-	return st.Title()
+	return st.Name + st.Says
 }
 
 type fact struct {

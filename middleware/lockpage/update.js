@@ -8,8 +8,9 @@ function update(html, isNewSearch) {
   template.innerHTML = html;
   const next = template.content;
   const selected = isNewSearch ? [] : selectedBlocks(next);
-  const lists = isNewSearch ? [] : listsInUse(selected);
-  const heldLists = lists.filter(list => keepOrder(list, next));
+  const used = isNewSearch ? [] : [...document.querySelectorAll(':hover, :focus-visible'), ...selected];
+  const lists = [...document.querySelectorAll('tbody[id]')].filter(list => used.some(e => list.contains(e)));
+  const heldLists = lists.filter(list => keepOrder(list, next, used));
   const heldBlocks = selected.filter(block => keepText(block, next));
 
   const restoreSelection = saveSelection();
@@ -27,40 +28,36 @@ function needsChange(shown, next) {
   return shown.nodeName !== 'BUTTON' && !shown.isEqualNode(next);
 }
 
-// selectedBlocks returns the paragraphs, rows and tables with selected text that the update has too. A new
-// headline about a lock or a job matters more than a selection in the old story.
+// selectedBlocks returns the paragraphs, rows and tables with selected text that can be held back. The headline
+// is never among them, and neither is the story that a new headline replaces.
 function selectedBlocks(next) {
   const selection = getSelection();
-  if (selection.isCollapsed) return [];
+  const isDragging = selection.rangeCount > 0 && document.body.matches(':active');
+  if (selection.isCollapsed && !isDragging) return [];
   const range = selection.getRangeAt(0);
   const story = document.getElementById('story');
   const isNewStory = story.dataset.subject !== next.getElementById('story').dataset.subject;
+  const exempt = isNewStory ? story : document.getElementById('headline');
   const blocks = new Set();
   const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
   while (texts.nextNode()) {
     const text = texts.currentNode;
     const isSelected = range.intersectsNode(text) && text.data.trim() !== '';
-    const isOutdated = isNewStory && story.contains(text);
-    if (isSelected && !isOutdated) blocks.add(text.parentElement.closest('[id]'));
+    if (isSelected && !exempt.contains(text)) blocks.add(text.parentElement.closest('[id]'));
   }
   return [...blocks].filter(block => block && (block.matches('tr') || next.getElementById(block.id)));
 }
 
-// listsInUse returns the lists with the pointer, the focus or a selection in them.
-function listsInUse(selected) {
-  const used = [document.activeElement, ...selected];
-  return [...document.querySelectorAll('tbody[id]')].filter(list => list.matches(':hover') || used.some(e => list.contains(e)));
-}
-
-// keepOrder gives the update's version of a list the order that is shown, and reports whether that differs. Rows
-// that have left stay, marked as old. New rows follow, as far as the list does not grow beyond both versions.
-function keepOrder(list, next) {
+// keepOrder leaves each row of a list in its place in the update, and reports whether that changes the update. A row
+// that has left gives its place to a new one, unless it is in use. Further new rows go to the end.
+function keepOrder(list, next, used) {
   const nextList = next.getElementById(list.id);
   if (!nextList) return false;
   const sorted = [...nextList.rows];
-  const kept = [...list.rows].map(row => next.getElementById(row.id) ?? oldCopy(row));
-  const added = sorted.filter(row => !kept.includes(row));
-  const rows = [...kept, ...added].slice(0, Math.max(kept.length, sorted.length));
+  const added = sorted.filter(row => !document.getElementById(row.id));
+  const replacement = row => (used.some(e => row.contains(e)) ? undefined : added.shift());
+  const kept = [...list.rows].map(row => next.getElementById(row.id) ?? replacement(row) ?? oldCopy(row));
+  const rows = [...kept, ...added];
   nextList.replaceChildren(...rows);
   return rows.some((row, i) => row !== sorted[i]);
 }

@@ -18,7 +18,8 @@ type view struct {
 	Time    string // Clock with the date
 	Crowded string // why this viewer gets fewer updates
 	Find    string
-	One     bool // the page is about one lock
+	Found   string // It leads to the results of a search, which a long story pushes off the screen.
+	One     bool   // the page is about one lock
 	Story   story
 	Losses  []lossRow
 	Jobs    *jobTable
@@ -79,6 +80,9 @@ func show(s snapshot, q query) view {
 		return v
 	}
 	v.Story, v.Jobs = tell(&s), s.jobTable()
+	if q.part != "" {
+		v.Found = "Found " + count(s.found, "lock") + " and " + count(s.jobs.found, "job")
+	}
 	for _, l := range s.losses {
 		v.Losses = append(v.Losses, lossRow{
 			Key: l.serial, Name: nameOf(l.name),

@@ -20,9 +20,9 @@ import (
 
 const (
 	orderEvery = 100 * time.Millisecond // for each replica
-	slowly     = 40 * time.Millisecond  // a payment that can be watched
+	slowly     = 10 * time.Millisecond  // a payment; the orders that pile up must be done within stuckEvery
 	stuckAfter = 2 * time.Second
-	stuckFor   = 45 * time.Second
+	stuckFor   = 40 * time.Second
 	stuckEvery = time.Minute
 )
 

@@ -3,10 +3,13 @@ package browser_test
 import (
 	"bufio"
 	"context"
+	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -73,7 +76,7 @@ func TestAPageThatIsRefusedSaysSoAndTriesAgain(t *testing.T) {
 	b.awaitUpdates(1)
 	s.intercept.Store(new(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })))
 	s.CloseClientConnections()
-	b.sees(`document.querySelector('#lost').innerText.includes('refuses updates')`)
+	b.sees(`document.querySelector('#lost').innerText.includes('answers with an error')`)
 	s.intercept.Store(nil)
 	b.sees("!" + isLost)
 }
@@ -93,6 +96,51 @@ func TestAStreamThatStaysSilentIsReplaced(t *testing.T) {
 	b.awaitUpdates(1)
 	assert.Contains(t, eval[string](b, `notices[0]`), "Connection lost")
 	assert.False(t, eval[bool](b, isLost))
+}
+
+// replay answers the next request for a stream with one page over and over, changed by edit.
+func (s *site) replay(t *testing.T, edit *strings.Replacer) {
+	t.Helper()
+	w := world{t: t, page: s.page}
+	_, main, _ := strings.Cut(edit.Replace(w.get("")), "</header>")
+	main, _, _ = strings.Cut(main, `<p id="held"`)
+	s.intercept.Store(new(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s.intercept.Store(nil)
+		w.Header().Set("Content-Type", "text/event-stream")
+		for tick := time.Tick(time.Second); r.Context().Err() == nil; <-tick {
+			_, _ = io.WriteString(w, "data: "+strings.ReplaceAll(main, "\n", " ")+"\n\n")
+			_ = http.NewResponseController(w).Flush()
+		}
+	})))
+}
+
+func TestUpdatesThatPileUpOnASlowLinkAreSkipped(t *testing.T) {
+	t.Parallel()
+	s := live(t)
+	s.replay(t, strings.NewReplacer("No lock yet", "Long ago"))
+	b := open(t, look{width: 1280, height: 900}, s.URL)
+	b.sees(`document.querySelector('h1').innerText.includes('Long ago')`)
+	b.sees(`document.querySelector('h1').innerText.includes('No lock yet')`)
+}
+
+func TestATabAsksForAReloadAfterADeployOfAnotherVersion(t *testing.T) {
+	t.Parallel()
+	s := live(t)
+	s.replay(t, strings.NewReplacer(`data-version="`, `data-version="next`, "No lock yet", "Another layout"))
+	b := open(t, look{width: 1280, height: 900}, s.URL)
+	b.sees(`document.querySelector('#lost').innerText.includes('Reload the page')`)
+	assert.Contains(t, b.text("h1"), "No lock yet")
+
+	b.do(chromedp.Click(chromedp.CSS("[data-pause]")))
+	assert.False(t, eval[bool](b, isLost), "a paused page does not know what the service does")
+}
+
+func TestTheHeaderNamesTheProcessThatSendsTheUpdates(t *testing.T) {
+	t.Parallel()
+	s := live(t)
+	s.replay(t, strings.NewReplacer(`data-self="`, `data-self="pod-2`))
+	b := open(t, look{width: 1280, height: 900}, s.URL)
+	b.sees(`document.querySelector('#self').innerText === 'pod-2'`)
 }
 
 func TestTheTabSaysWhenTheProcessIsGone(t *testing.T) {

@@ -55,6 +55,15 @@ func TestASearchIgnoresSpaceAroundTheName(t *testing.T) {
 	assert.Equal(t, []string{"stock-1"}, b.search(" stock-1 "))
 }
 
+func TestASearchLinksToItsResultsBelowALongStory(t *testing.T) {
+	b := open(t, look{width: 390, height: 800}, serve(t, stuck(t, "q=sku-1042")))
+	assert.Equal(t, "Found 1 lock and 0 jobs", b.text("#found"))
+	assert.True(t, b.isInView("#found"))
+	require.False(t, b.isInView(".locks .name"))
+	b.do(chromedp.Click(chromedp.CSS("#found a")))
+	assert.True(t, b.isInView(".locks .name"))
+}
+
 func TestCopyingACommandIsConfirmed(t *testing.T) {
 	const plainHTTP = `Object.defineProperty(navigator, 'clipboard', { value: undefined })`
 	for name, setup := range map[string]string{

@@ -21,6 +21,7 @@ import (
 // site is a page that lives, over a Guard to use.
 type site struct {
 	*httptest.Server
+	page      *lockpage.Page
 	locks     *guard.Guard
 	streams   atomic.Int32                     // that are open
 	intercept atomic.Pointer[http.HandlerFunc] // If it is set, it answers the requests for a stream.
@@ -30,7 +31,7 @@ func live(t *testing.T) *site {
 	page := lockpage.New()
 	locks, err := guard.New(memstore.New(), guard.Observe(page))
 	require.NoError(t, err)
-	s := &site{locks: locks}
+	s := &site{page: page, locks: locks}
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("live") {
 			s.streams.Add(1)
@@ -109,6 +110,8 @@ func TestKeyboardAlone(t *testing.T) {
 	assert.Equal(t, "STOCK", eval[string](b, `document.activeElement.value`))
 	b.press(kb.Tab)
 	assert.Equal(t, "Pause", eval[string](b, `document.activeElement.textContent`))
+	b.press(kb.Tab)
+	assert.Equal(t, "Found 1 lock and 0 jobs", eval[string](b, `document.activeElement.textContent`))
 	b.press(kb.Tab)
 	b.press(kb.Enter)
 	b.sees(`document.querySelector('h1').textContent === 'stock-1'`)

@@ -9,10 +9,14 @@ import (
 
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/job"
+	"github.com/holdfast-go/holdfast/guard/memstore"
+	"github.com/holdfast-go/holdfast/middleware/lockpage"
 )
 
 const selectedText = `getSelection().toString()`
@@ -79,6 +83,45 @@ func TestSelectedTextStaysWhileItsFiguresTickAndThePageSaysSo(t *testing.T) {
 	}
 }
 
+func TestADragSelectsEvenIfAnUpdateComesBeforeItsFirstMove(t *testing.T) {
+	t.Parallel()
+	s := live(t)
+	s.hold(t, "report")
+	b := open(t, look{width: 1280, height: 900}, s.URL)
+	box := eval[struct{ Left, Right, Y float64 }](b, `(() => {
+		const text = document.querySelector('.lead').firstChild, range = new Range();
+		range.setStart(text, text.data.indexOf('page knows'));
+		range.setEnd(text, text.data.indexOf(', 1 lock'));
+		const r = range.getBoundingClientRect();
+		return { Left: r.left, Right: r.right, Y: r.y + r.height / 2 } })()`)
+	mouse := func(kind input.DispatchMouseEventType, x float64) {
+		b.do(chromedp.MouseEvent(kind, x, box.Y, chromedp.ButtonLeft, chromedp.ClickCount(1)))
+	}
+	mouse(input.DispatchMouseEventTypeMousePressed, box.Left)
+	b.awaitUpdates(2)
+	mouse(input.DispatchMouseEventTypeMouseMoved, box.Left+20)
+	mouse(input.DispatchMouseEventTypeMouseMoved, box.Right)
+	mouse(input.DispatchMouseEventTypeMouseReleased, box.Right)
+	assert.Equal(t, "page knows", eval[string](b, selectedText))
+}
+
+func TestAFurtherProblemReachesTheHeadlineAndLeavesASelectionAlone(t *testing.T) {
+	t.Parallel()
+	store := memstore.New()
+	worker, err := guard.New(store)
+	require.NoError(t, err)
+	pageWith := func(failed string) string {
+		require.Error(t, job.RunNow(t.Context(), worker.Name(failed), func(context.Context, time.Time) error { return errExport }))
+		w := world{t: t, page: lockpage.New(lockpage.Store(store))}
+		return w.get("")
+	}
+	b := open(t, look{width: 1280, height: 900}, serve(t, pageWith("archive")))
+	b.selectText("#story")
+	b.show(strings.Replace(pageWith("billing"), "last run failed on", "changed", 1))
+	assert.Equal(t, "archive has failed\nAlso: billing has failed", b.text("h1"))
+	assert.Contains(t, eval[string](b, selectedText), "last run failed on")
+}
+
 func TestASelectionDoesNotHoldBackTheEndOfAnAlarm(t *testing.T) {
 	b := open(t, look{width: 1280, height: 900}, serve(t, stuck(t, "")))
 	b.selectText("#story")
@@ -125,14 +168,14 @@ func TestThePageDoesNotScrollWhenRowsMoveOrATableAppearsAbove(t *testing.T) {
 	b.awaitUpdates(1)
 	top := eval[float64](b, topOfList)
 
+	s.use(t, "new")
+	b.sees(`document.querySelector('.locks .name').title === 'new'`)
+	assert.InDelta(t, 1500, eval[float64](b, `scrollY`), 1)
+
 	for i := range 30 { // These move to the top, and push the rows in view down.
 		s.use(t, fmt.Sprint("lock-", i))
 	}
 	b.sees(`document.querySelector('.locks .name').title === 'lock-29'`)
-	assert.InDelta(t, 1500, eval[float64](b, `scrollY`), 1)
-
-	s.use(t, "new")
-	b.sees(`document.querySelector('.locks .name').title === 'new'`)
 	assert.InDelta(t, 1500, eval[float64](b, `scrollY`), 1)
 
 	s.loseLease(t, "lost")
@@ -161,7 +204,7 @@ func TestAListUnderThePointerKeepsItsOrderAndSaysSo(t *testing.T) {
 	assert.Empty(t, b.text("#held"))
 }
 
-func TestAListThatIsHeldBackDoesNotGrowForEver(t *testing.T) {
+func TestAFullListUnderThePointerTakesNewLocksAndDoesNotGrow(t *testing.T) {
 	t.Parallel()
 	s := live(t)
 	use200 := func(class string) {
@@ -171,8 +214,43 @@ func TestAListThatIsHeldBackDoesNotGrowForEver(t *testing.T) {
 	}
 	use200("a")
 	b := open(t, look{width: 1280, height: 900}, s.URL)
-	b.pointAt(".locks .name")
+	b.pointAt("[title=a197]")
 	use200("b")
-	b.sees(`document.querySelectorAll('.locks .old').length === 200`)
-	assert.Len(t, b.texts(".locks .name"), 200)
+	b.awaitUpdates(2)
+	names := b.texts(".locks .name")
+	assert.Len(t, names, 201)
+	assert.Subset(t, names, []string{"b0", "b199"})
+	assert.Equal(t, []string{"a197"}, b.texts(".locks .old .name"), "the row under the pointer stays")
+}
+
+// A click with the middle button opens a lock in a new tab, and leaves the focus on its link.
+func TestAFocusFromTheMouseDoesNotHoldAListBack(t *testing.T) {
+	t.Parallel()
+	s := live(t)
+	s.use(t, "first")
+	b := open(t, look{width: 1280, height: 900}, s.URL)
+	b.run(`addEventListener('click', e => e.preventDefault())`)
+	b.do(chromedp.Click(chromedp.CSS(".locks .name")))
+	b.pointAt("h1")
+	s.use(t, "second")
+	b.sees(`!!document.querySelector('[title=second]')`)
+	assert.Equal(t, []string{"second", "first"}, b.texts(".locks .name"))
+	assert.Equal(t, "first", eval[string](b, `document.activeElement.title`))
+}
+
+func TestTheNoticeNeverCoversTheFocusedLink(t *testing.T) {
+	t.Parallel()
+	s := live(t)
+	for i := range 40 {
+		s.use(t, fmt.Sprint("lock-", i))
+	}
+	b := open(t, look{width: 390, height: 800}, s.URL)
+	b.run(`document.querySelector('.locks .name').focus()`)
+	s.use(t, "later")
+	b.sees(`document.querySelector('#held').innerText !== ''`)
+	for range 35 {
+		b.press(kb.Tab)
+		require.LessOrEqual(t, eval[float64](b, `document.activeElement.getBoundingClientRect().bottom`),
+			eval[float64](b, `document.querySelector('#held').getBoundingClientRect().top`))
+	}
 }
