@@ -18,7 +18,7 @@ type story struct {
 }
 
 // Title is the headline for a browser tab, which has no room to name further problems.
-func (st story) Title() string {
+func (st *story) Title() string {
 	if st.More > 0 {
 		return st.Name + st.Says + ", and " + number(st.More) + " more"
 	}
@@ -26,7 +26,7 @@ func (st story) Title() string {
 }
 
 // Subject tells one story from the next. Calm stories count as one, since they can alternate every second.
-func (st story) Subject() string {
+func (st *story) Subject() string {
 	if !st.Alert && st.Name == "" {
 		return ""
 	}
