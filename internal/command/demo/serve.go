@@ -20,7 +20,7 @@ import (
 
 const (
 	orderEvery = 100 * time.Millisecond // for each replica
-	slowly     = 10 * time.Millisecond  // a payment; the orders that pile up must be done within stuckEvery
+	slowly     = 10 * time.Millisecond  // A payment is quick enough to clear the backlog before the replica gets stuck again.
 	stuckAfter = 2 * time.Second
 	stuckFor   = 40 * time.Second
 	stuckEvery = time.Minute
@@ -64,10 +64,13 @@ func show(ctx context.Context, in input, addr string, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		r := &replica{shelf: m, locks: locks, products: locks.Class("product")} // A meter would grow for as long as it runs.
+		r := &replica{shelf: m, locks: locks, products: locks.Class("product")} // It has no meter, which would record every wait.
 		r.midWork = func(o order) {
 			pause := slowly
-			if age := (time.Since(began) - stuckAfter) % stuckEvery; i == replicas-1 && o.sku == product && age > 0 && age < stuckFor {
+			age := (time.Since(began) - stuckAfter) % stuckEvery
+			isTimeToStick := age > 0 && age < stuckFor
+			getsStuck := i == replicas-1 && o.sku == product
+			if isTimeToStick && getsStuck {
 				pause = stuckFor - age
 			}
 			select {
