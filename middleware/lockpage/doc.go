@@ -11,14 +11,14 @@
 //
 // # Live updates
 //
-// The page updates itself every second, and keeps the focus, the selection and the scroll position. The button Pause
-// stops the updates. A search applies at once, even then. A notice also appears in these cases:
+// The page updates itself every second, and keeps the focus, the selection and the scroll position. The Pause button
+// stops the updates, but a search still applies at once. A notice says when the page is paused, and also appears in these cases:
 //
 //   - No update has come for 8 seconds. The notice gives the time of the last one, and the page keeps trying.
 //   - The pointer, the keyboard focus or a selection is in a list. Its rows then keep their places, and their figures
 //     still change. A row that has left the list is in italics until a new one takes its place.
-//   - Text is selected. Its paragraph or row is not updated. The headline always is, and a new one replaces the
-//     text that belongs to it.
+//   - Text is selected. Its paragraph or row is not updated. The headline is always updated, and a new headline
+//     replaces the explanation below it, even if that is selected.
 //   - There are 16 viewers already. Each further one gets an update every 4 seconds.
 //   - A deploy has brought another version of the page. It has to be reloaded.
 //
@@ -26,7 +26,7 @@
 // 8 seconds behind.
 //
 // A hidden tab is not updated and does not count as a viewer. Without HTTP/2, a browser opens only six connections
-// to one host, so it can show at most five windows of the page at once.
+// to one host, and each visible window of the page uses one. With six of them, further requests to that host wait.
 //
 // # What the page knows
 //
