@@ -158,6 +158,7 @@ func (c *call) ask(asked renew.Moment) (err error) {
 	if tooLate || needsQueue || unwanted {
 		return c.settleFirst(ctx, got, nil)
 	}
+	c.noteOutage(asked.Time, now.Time, nil)
 	c.accept(&got.lease)
 	c.hold(got.term, now)
 	c.begin()

@@ -89,7 +89,7 @@ func (c *call) interruptWork() {
 		group.lose(c.lost)
 	}
 	if c.observed != nil {
-		c.observed.lost = time.Since(c.began)
+		c.observed.ensureMishaps().lost = time.Since(c.began)
 	}
 }
 

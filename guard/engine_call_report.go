@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // This file reports a call to its observers, in the order of its life: the wait, the refusal or grant, the work, and
@@ -14,12 +16,12 @@ import (
 
 // observation is the state that a call needs only if it has observers.
 type observation struct {
-	lost      time.Duration  // The lease was lost this long after the call began, if it was.
 	granted   chan struct{}  // It is closed once the grant is reported, or the call is refused.
 	reporting sync.WaitGroup // It counts the events that other goroutines have to report before the end.
 	inner     chan struct{}  // In a group, it is closed after the end of the next inner call. It may be nil.
 
 	// Guard.mu protects these fields while the call waits or works.
+	mishaps   *mishaps   // It is nil while nothing has gone wrong. Guard.mu protects it at any time.
 	holder    *HeldError // It is the last holder that the call has met.
 	blocker   *Blocker
 	successor string // It is the trace of the call to which the lease was handed off.
@@ -29,6 +31,30 @@ type observation struct {
 	stale     bool   // A database has refused the token.
 
 	refused bool // The work will not begin. The caller sets this before it closes granted, and others read it afterwards.
+}
+
+// mishaps is the part of an observation that few calls need.
+type mishaps struct {
+	lost      time.Duration // The lease was lost this long after the call began, if it was.
+	outage    time.Duration // See [Outcome].
+	outageErr error
+	unknown   error // The outcome of the call's request is unknown for this reason.
+}
+
+// ensureMishaps is for a change of o's mishaps. Guard.mu is held.
+func (o *observation) ensureMishaps() *mishaps {
+	if o.mishaps == nil {
+		o.mishaps = new(mishaps)
+	}
+	return o.mishaps
+}
+
+// mishapsSoFar returns a copy of o's mishaps. Guard.mu is held.
+func (o *observation) mishapsSoFar() mishaps {
+	if o.mishaps == nil {
+		return mishaps{}
+	}
+	return *o.mishaps
 }
 
 // observe begins the call for the observers.
@@ -95,7 +121,10 @@ func (c *call) reportRefused(err error) {
 	c.observed.refused = true
 	close(c.observed.granted) // The report of a renewal may be waiting for this.
 	c.observed.reporting.Wait()
-	o := c.outcome(ResultFailed)
+	c.guard.mu.Lock()
+	met := c.observed.mishapsSoFar()
+	c.guard.mu.Unlock()
+	o := c.outcome(ResultFailed, met)
 	o.Waited, o.Err = time.Since(c.began), err
 	held := errors.Is(err, ErrHeld)
 	if held && !c.guard.policy.standby {
@@ -146,6 +175,23 @@ func (c *call) reportStale(err *fence.StaleError) {
 	c.observed.stale = true
 	c.guard.mu.Unlock()
 	c.report(Event{Kind: Stale, Token: err.Presented, Err: err})
+}
+
+// ReportUnknown serves [scope.ReportUnknown]. If no [Log] has seen the event, the default logger gets it. It takes
+// Guard.mu itself.
+func (w *work) ReportUnknown(u scope.UnknownOutcome) {
+	c := (*call)(w)
+	e := Event{Kind: OutcomeUnknown, Token: c.token(), Err: u.Cause, Route: u.Route, IdempotencyKey: u.IdempotencyKey, logged: new(atomic.Bool)}
+	if c.observed != nil {
+		c.guard.mu.Lock()
+		c.observed.ensureMishaps().unknown = u.Cause
+		c.guard.mu.Unlock()
+		c.report(e)
+	}
+	if !e.logged.Load() {
+		e.Call = c.describe()
+		callSafely("the default logger", func() { new(logger).Event(c.ctx, e) })
+	}
 }
 
 // reportLost runs on a goroutine of its own, which [call.lose] has counted in observation.reporting.
@@ -200,8 +246,9 @@ func (c *call) reportEnd(lost *LostError, releaseErr error) {
 	c.observed.reporting.Wait()
 	c.guard.mu.Lock()
 	stale, wanted, nodes := c.observed.stale, c.observed.wanted, c.lease.Nodes
+	met := c.observed.mishapsSoFar()
 	c.guard.mu.Unlock()
-	o := c.outcome(ResultAcquired)
+	o := c.outcome(ResultAcquired, met)
 	o.Nodes, o.Blocked = int(nodes), int(c.observed.blocked)
 	if wanted {
 		o.Blocked++
@@ -211,7 +258,7 @@ func (c *call) reportEnd(lost *LostError, releaseErr error) {
 	}
 	o.Waited, o.HeldFor = c.waited, time.Since(c.began)-c.waited
 	if c.lost != nil {
-		o.HeldFor = c.observed.lost - c.waited
+		o.HeldFor = met.lost - c.waited
 	}
 	switch {
 	case c.exit == exitNone:
@@ -220,6 +267,8 @@ func (c *call) reportEnd(lost *LostError, releaseErr error) {
 		o.ErrorType, o.Err = lost.ErrorType(), lost
 	case stale:
 		o.ErrorType = "fence_stale"
+	case met.unknown != nil:
+		o.ErrorType, o.Err = "lost", met.unknown
 	case releaseErr != nil:
 		o.ErrorType, o.Err = "release_failed", releaseErr
 	}
@@ -229,6 +278,9 @@ func (c *call) reportEnd(lost *LostError, releaseErr error) {
 	c.guard.policy.observers.end(c.ctx, o)
 }
 
-func (c *call) outcome(result string) Outcome {
-	return Outcome{Call: c.describe(), Result: result, Token: c.token(), Attempts: int(c.attempts), Blocker: c.observed.blocker}
+func (c *call) outcome(result string, met mishaps) Outcome {
+	return Outcome{
+		Call: c.describe(), Result: result, Token: c.token(), Attempts: int(c.attempts), Blocker: c.observed.blocker,
+		Outage: met.outage, OutageErr: met.outageErr,
+	}
 }

@@ -218,6 +218,7 @@ func (q *queue) dismiss(c *call, err error) {
 		q.scheduled--
 		q.core.scheduled--
 	}
+	q.leaveOutage(c)
 	if c.reportsWaits() {
 		c.observed.blocker = q.timeline.blockers(c.began)
 	}

@@ -29,6 +29,7 @@ func (q *queue) handleAnswer(ctx context.Context, got grant, answer error) error
 	acq.inFlight = false
 	err := q.interpret(ctx, got, answer)
 	if err == nil {
+		q.endOutage()
 		*acq = acquisition{opener: acq.opener}
 		q.requests.answered = q.requests.sent
 		q.setObstacle(heldNotifying)
@@ -80,6 +81,7 @@ func (q *queue) recordAnswer(err error) {
 	held, refused := errors.AsType[*HeldError](err)
 	switch {
 	case refused:
+		q.endOutage()
 		acq.answer, acq.silent = err, time.Time{}
 		q.requests.refusals++
 		q.recordRemoteHolder()
@@ -92,6 +94,7 @@ func (q *queue) recordAnswer(err error) {
 		acq.answer = moreSpecific(acq.answer, err)
 		q.setObstacle(storeDown)
 	default:
+		q.endOutage()
 		acq.answer, acq.silent = nil, time.Time{}
 		q.setObstacle(noObstacle)
 	}

@@ -64,6 +64,7 @@ func (q *queue) sendBatch(ctx context.Context, requests []Request) {
 			defer q.core.mu.Unlock()
 			timers.Rearm(silence, min(tryLimit/2+4*time.Since(sent), requestTimeout), cancel)
 			if err == nil || errors.Is(err, ErrHeld) {
+				q.endOutage()
 				q.acquisition.silent = time.Now() // The store has answered, and owes only the rest.
 			}
 			if errors.Is(err, ErrHeld) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-go/holdfast/fence"
@@ -20,6 +21,7 @@ import (
 // ended context, closed Guard, nested) has Begin and End and no event. With the
 // option Keep, the last call that used a kept name may have a Lost or a
 // ReleaseFailed after its End; a goroutine that outlives its work may bring a Stale.
+// OutcomeUnknown follows the End if the handler had finished, and only the loss of its lease has voided the response.
 type Observer interface {
 	// Begin returns the context under which the call goes on: a span put into
 	// it becomes the parent of everything in the work.
@@ -74,11 +76,18 @@ const (
 	Stale                         // a storage refused the token; Err is a *fence.StaleError
 	ReleaseFailed                 // the release could not be confirmed, the lease ends by itself; Err is set
 	RunFailed                     // a run of OncePer failed or was interrupted, and has used up its period; Err and Verdict are set
+
+	// OutcomeUnknown means that package httpguard has answered a request with 500 lost, or will answer its repeats so.
+	// Route and Err are set, and IdempotencyKey if the lock is that of a key.
+	OutcomeUnknown
 )
 
 // String returns the name in lower case, words joined by underscores.
 func (k Kind) String() string {
-	names := [...]string{"unknown", "waiting", "granted", "renewed", "renew_failed", "handed_on", "lost", "stale", "release_failed", "run_failed"}
+	names := [...]string{
+		"unknown", "waiting", "granted", "renewed", "renew_failed", "handed_on", "lost", "stale", "release_failed", "run_failed",
+		"outcome_unknown",
+	}
 	if int(k) >= len(names) {
 		return names[0]
 	}
@@ -100,6 +109,11 @@ type Event struct {
 
 	Blocker   *Blocker // With Granted it is the holder that caused most of the wait, or nil if none is known.
 	Successor string   // With HandedOn it is the traceparent of the call that got the lease.
+
+	Route          string // With OutcomeUnknown it is the request's method, and its pattern or else its path.
+	IdempotencyKey string // With OutcomeUnknown it is that header as the client sent it.
+
+	logged *atomic.Bool // A [Log] sets it, unless it is nil.
 }
 
 // Results of an acquisition, in Outcome.Result.
@@ -118,13 +132,19 @@ type Outcome struct {
 	Call
 	Result   string // one of the Result constants
 	Token    fence.Token
-	Attempts int           // requests to the store for this acquisition
+	Attempts int           // requests to the store for this acquisition; 0 if it has only waited behind this process
 	Nodes    int           // servers of the redlock that granted the lease; 0 otherwise
 	Waited   time.Duration // from the beginning to the grant, or to giving up
 	HeldFor  time.Duration // from the grant until others could enter; 0 if not acquired
 
 	// Blocker is the holder that caused most of the wait, or nil if none is known.
 	Blocker *Blocker
+
+	// Outage is how long the call has waited for a store that failed or was silent for a second or more, also if it then
+	// succeeded. That includes the waits of Load and Save for this name during the work. OutageErr is the last failure,
+	// and nil if there was no such wait.
+	Outage    time.Duration
+	OutageErr error
 
 	// Blocked counts the calls of this process that waited or were refused while this one held the lock.
 	// The waiters of other processes count as one. An exclusive holder on Redis, a Redlock or memstore learns of
@@ -135,9 +155,9 @@ type Outcome struct {
 	// ErrorType is "" or one of timeout, unavailable, lost, fence_stale,
 	// release_failed, closed, nested, invalid, unsupported, panic (fn panicked
 	// or called runtime.Goexit). A refused call and a caller that went away
-	// are results, not errors, and so is an error of fn.
+	// are results, not errors, and so is an error of fn. After OutcomeUnknown it is lost.
 	ErrorType string
-	Err       error // the lock's error, never fn's
+	Err       error // the lock's error or that of OutcomeUnknown, never fn's
 }
 
 // Blocker is a holder that kept a call waiting, for an [Observer]. A holder in another process is the call

@@ -69,11 +69,22 @@ func (l *logger) Event(ctx context.Context, e Event) {
 		level, msg = slog.LevelWarn, "stale write refused"
 	case RunFailed:
 		level, msg = slog.LevelWarn, "job "+string(cmp.Or(e.Verdict, Failed))
+	case OutcomeUnknown:
+		level, msg = slog.LevelWarn, "outcome of a request is unknown"
 	case ReleaseFailed:
 		level, msg = slog.LevelWarn, "lock not released, it will expire"
 	}
+	if e.logged != nil {
+		e.logged.Store(true)
+	}
 	l.write(ctx, level, msg, func() []slog.Attr {
 		attrs := attrsOf(e.Call, int64(e.Token), e.Err)
+		if e.Route != "" {
+			attrs = append(attrs, slog.String("route", e.Route))
+		}
+		if e.IdempotencyKey != "" {
+			attrs = append(attrs, slog.String("idempotency_key", e.IdempotencyKey))
+		}
 		if e.Holder != nil {
 			attrs = append(attrs, slog.String("holder", e.Holder.Holder), slog.Duration("holder_left", e.Holder.RetryIn))
 		}

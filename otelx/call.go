@@ -120,7 +120,7 @@ func (c *call) end(out guard.Outcome) {
 	}
 	c.leaseEnded()
 	if c.span.IsRecording() {
-		c.span.SetAttributes(outcome(out)...)
+		c.span.SetAttributes(c.o.outcome(out)...)
 		c.status(c.span, out)
 		c.span.End()
 	}
@@ -192,7 +192,7 @@ func (c *call) status(span trace.Span, out guard.Outcome) {
 	}
 	text := ""
 	if out.Err != nil && !c.o.hideNames {
-		text = out.Err.Error()
+		text = textOf(out.Err)
 	}
 	span.SetStatus(codes.Error, text)
 }

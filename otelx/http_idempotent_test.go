@@ -100,7 +100,8 @@ func TestAReplayAndTheHandlersOwnReadsAreNoCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tel, store := newTelemetry(), memstore.New()
 		locks := newGuard(t, store, guard.Observe(tel), guard.TTL(time.Hour))
-		route := idempotentRoute(locks, func(_ http.ResponseWriter, r *http.Request) {
+		route := idempotentRoute(locks, func(w http.ResponseWriter, r *http.Request) {
+			defer w.WriteHeader(http.StatusAccepted) // Without an answer its outcome would be unknown.
 			store.SetOutage(true)
 			defer store.SetOutage(false)
 			_, _, err := guard.Load[string](r.Context(), locks.Name("own"))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ import (
 	semconv "go.opentelemetry.io/otel/semconv/v1.40.0"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 )
 
@@ -168,10 +170,14 @@ func (o *observer) Event(ctx context.Context, e guard.Event) {
 	case guard.RenewFailed:
 		count(ctx, o.renewals, class, e.Err)
 	case guard.Lost:
-		if why := reason(e.Err); why != guard.LostMaxHold && why != guard.LostNotStored && why != guard.LostShutdown { // No renewal has failed in those.
+		if !wasEndedByGuard(e.Err) {
 			count(ctx, o.renewals, class, e.Err)
 		}
 		c.lose()
+	case guard.OutcomeUnknown:
+		if !hasOwnAlert(e.Err) {
+			count(ctx, o.renewals, class, guard.ErrLost)
+		}
 	case guard.RunFailed:
 		if c != nil {
 			c.span.SetAttributes(runFailedKey.Bool(true))
@@ -186,10 +192,16 @@ func (o *observer) End(ctx context.Context, out guard.Outcome) {
 	o.callOf(ctx).end(out)
 }
 
-// reason is why a lease was lost, "" for other errors.
-func reason(err error) string {
-	if lost, ok := errors.AsType[*guard.LostError](err); ok {
-		return lost.Reason
+// wasEndedByGuard reports whether err is a loss in which no renewal has failed.
+func wasEndedByGuard(err error) bool {
+	lost, is := errors.AsType[*guard.LostError](err)
+	return is && slices.Contains([]string{guard.LostMaxHold, guard.LostNotStored, guard.LostShutdown}, lost.Reason)
+}
+
+// hasOwnAlert reports whether the cause of an unknown outcome was counted when it happened, as a lost lease or a refused token.
+func hasOwnAlert(cause error) bool {
+	if _, isLoss := errors.AsType[*guard.LostError](cause); isLoss {
+		return !wasEndedByGuard(cause)
 	}
-	return ""
+	return errors.Is(cause, fence.ErrStale) && !errors.Is(cause, guard.ErrLost)
 }

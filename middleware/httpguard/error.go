@@ -53,11 +53,15 @@ type problem struct {
 //   - for a deadline, unless it has ended a wait for a lock or for the store.
 //
 // Without Track, Error cannot know of work that had ended before the call which failed.
+//
+// The client never sees the text of err, so Error logs the error behind a 500 to slog.Default, with the route. An unknown
+// outcome is reported as the package comment describes instead. Neither is done again for what a middleware has reported.
 func Error(w http.ResponseWriter, r *http.Request, err error) {
 	p := problemOf(r, err)
-	if p.Code == "lost" || p.Code == "fence_stale" && p.Status == http.StatusInternalServerError {
+	if p.saysUnknown() {
 		noteLost(r)
 	}
+	reportProblem(r, p, err)
 	h := w.Header()
 	h.Del("Content-Length") // may be the handler's
 	h.Set("Cache-Control", "no-store")

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -23,6 +22,8 @@ var (
 	// too large to store. [Error] answers 410.
 	ErrNotReplayable = errors.New("httpguard: the response was too large to store")
 )
+
+var errAborted = errors.New("httpguard: the handler has panicked, or aborted its response")
 
 // Idempotent returns a middleware that runs a handler at most once for each caller and
 // Idempotency-Key header, over all processes that share the store. For keep, 1 s to 366 days,
@@ -132,12 +133,12 @@ func (m *idempotent) ServeHTTP(w http.ResponseWriter, original *http.Request) {
 		m.refuse(w, r, body, err)
 		return
 	}
-	ctx, _ := labelled(r)
-	c := newClaim(ctx, name, m.keep, request)
+	c := newClaim(r, name, m.keep, request)
 	switch earlier, err := c.begin(m.locks); {
 	case err != nil:
 		if errors.Is(err, guard.ErrUnsupported) { // The Guard may have no observer, and the error names the remedy.
 			m.logMistake(r.Pattern, "httpguard: responses cannot be stored", err)
+			err = reportedError{err}
 		}
 		m.refuse(w, r, body, err)
 	case earlier != nil:
@@ -168,8 +169,7 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 	}
 	// A lock around the middleware is often that of the key, which would leave a fence one mark for each request.
 	ctx = grants.Yield(ctx)
-	var lost atomic.Bool
-	ctx = context.WithValue(context.WithValue(ctx, claimedKey{name: c.name.String()}, true), lostKey{}, &lost)
+	ctx = context.WithValue(context.WithValue(ctx, claimedKey{name: c.name.String()}, true), claimKey{}, c)
 	out := newCapture(w, r)
 	inner := out.out.requestFor(context.WithValue(ctx, begunKey{}, true), r)
 	out.out.setRequestBody(body)
@@ -179,6 +179,7 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 	defer func() {
 		if !returned { // The handler has panicked or called runtime.Goexit.
 			done()
+			reportUnknown(inner, errAborted)
 			c.finish(c.record(stateUnknown))
 			out.out.discard(out.before)
 		}
@@ -189,16 +190,20 @@ func (m *idempotent) serveFirst(w http.ResponseWriter, r *http.Request, body io.
 	unknown := out.out.unfinished()
 	notes := out.out.progress.adapterNotes()
 	answeredElsewhere := notes.Failed || notes.Bypassed
-	free := unknown == nil && !answeredElsewhere && m.freesKey(out, lost.Load())
+	free := unknown == nil && !answeredElsewhere && m.freesKey(out, c.lost.Load())
 	returned = true
 	done()
 	switch {
 	case unknown != nil:
+		cause := &unfinishedError{unknown}
+		reportUnknown(inner, cause)
 		c.finish(c.record(stateUnknown))
-		m.retract(&out.out, r, body, out.before, &unfinishedError{unknown})
+		m.retract(&out.out, r, body, out.before, cause)
 		return
-	case answeredElsewhere: // The client gets another response than the one that could be stored.
-		c.finish(c.record(stateUnknown))
+	case answeredElsewhere:
+		// The client gets another response than the one that could be stored, and knows the outcome from that. So it
+		// becomes unknown only if a repeat comes, which finds the record running and its lock free.
+		c.finish(c.record(stateRunning))
 	case free:
 		c.finish(nil)
 	default:

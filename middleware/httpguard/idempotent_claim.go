@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
@@ -38,6 +40,11 @@ const (
 	stateUnknown  = "unknown"
 )
 
+// hasAnswer reports whether r is that of a request whose handler has finished its response. r may be nil.
+func (r *record) hasAnswer() bool {
+	return r != nil && (r.State == stateDone || r.State == stateTooLarge)
+}
+
 // noResponseError answers a repeat whose first request has an unknown outcome. It matches guard.ErrLost, since
 // the handler has run, although no lock need have been lost.
 type noResponseError struct{}
@@ -55,14 +62,39 @@ type claim struct {
 	name        guard.Name
 	keep        time.Duration
 	request, id string
+	key         string // It is the Idempotency-Key as the client sent it.
 	lock        *guard.Lock
 	trip        time.Duration // Acquiring the lock took this long, counted up to a second. More than that is no sign of distance.
 
 	done func() // It ends the tracking of ctx, which lasts until the outcome is stored.
+
+	lost     atomic.Bool // The handler's response stands for an unknown outcome.
+	reported atomic.Bool // An unknown outcome has been reported.
 }
 
-func newClaim(ctx context.Context, name guard.Name, keep time.Duration, request string) *claim {
-	return &claim{ctx: context.WithoutCancel(ctx), name: name.Wait(0), keep: keep, request: request, id: rand.Text()}
+// newClaim returns the claim of r, whose fingerprint is request.
+func newClaim(r *http.Request, name guard.Name, keep time.Duration, request string) *claim {
+	ctx, _ := labelled(r)
+	return &claim{
+		ctx: context.WithoutCancel(ctx), name: name.Wait(0), keep: keep,
+		request: request, id: rand.Text(), key: r.Header.Get(keyHeader),
+	}
+}
+
+// claimKey leads to the *claim of the innermost Idempotent around a handler.
+type claimKey struct{ scope.Key }
+
+// claimAround returns the claim under which the handler of r runs, or nil.
+func claimAround(r *http.Request) *claim {
+	c, _ := r.Context().Value(claimKey{}).(*claim)
+	return c
+}
+
+// reportUnknown reports that the request with c's key has an unknown outcome. Only the first call does that.
+func (c *claim) reportUnknown(route string, cause error) {
+	if c.reported.CompareAndSwap(false, true) {
+		scope.ReportUnknown(c.lock.Context(), scope.UnknownOutcome{Route: route, IdempotencyKey: c.key, Cause: cause})
+	}
 }
 
 func (c *claim) record(state string) *record {
@@ -133,7 +165,8 @@ func (c *claim) beginLocked() (*response, error) {
 	}
 	if earlier.State == stateRunning { // Its lease has ended.
 		earlier.State = stateUnknown
-		_ = guard.Save(ctx, c.name, c.keep, earlier) // This only spares later repeats the lock.
+		c.reportUnknown(scope.Request(c.ctx).String(), noResponseError{})
+		_ = guard.Save(ctx, c.name, c.keep, earlier) // This only spares later repeats the lock and the report.
 	}
 	return c.answer(earlier)
 }
@@ -176,7 +209,7 @@ func (c *claim) answer(earlier *record) (*response, error) {
 	case earlier.State == stateTooLarge:
 		return nil, ErrNotReplayable
 	}
-	return nil, noResponseError{}
+	return nil, reportedError{noResponseError{}}
 }
 
 // finish stores the outcome, or frees the key if it is nil, and releases the lock. During an outage
@@ -189,7 +222,7 @@ func (c *claim) finish(outcome *record) {
 		if err := c.persist(outcome); err != nil {
 			slog.ErrorContext(c.ctx, "httpguard: the outcome of an idempotent request was not stored", "name", c.name, "error", err)
 		}
-		if outcome != nil && outcome.State != stateUnknown {
+		if outcome.hasAnswer() {
 			guard.ReportEnd(c.ctx, c.name, nil) // Trouble with the key's lock has not cut the handler short.
 		}
 	}()

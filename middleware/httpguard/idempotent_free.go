@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"sync/atomic"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // FreeKeyIf adds to the responses that [Idempotent] does not store, so that the client can use the
@@ -23,13 +21,10 @@ func FreeKeyIf(f func(status int, header http.Header) bool) Option {
 	return func(m *route) { m.frees = append(m.frees, f) }
 }
 
-// lostKey leads to a flag of the Idempotent around a request, see noteLost.
-type lostKey struct{ scope.Key }
-
 // noteLost tells an Idempotent around r that the response stands for an unknown outcome.
 func noteLost(r *http.Request) {
-	if lost, ok := r.Context().Value(lostKey{}).(*atomic.Bool); ok {
-		lost.Store(true)
+	if c := claimAround(r); c != nil {
+		c.lost.Store(true)
 	}
 }
 

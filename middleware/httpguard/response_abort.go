@@ -30,14 +30,14 @@ func clientLeft(r *http.Request, err error) bool {
 }
 
 // retract answers with err in place of the handler, or aborts a response that the client has begun to
-// receive. body is that of the request, and before is the header as the handler found it.
+// receive. body is that of the request, and before is the header as the handler found it. The caller has reported err.
 func (m *route) retract(out *writer, r *http.Request, body io.ReadCloser, before http.Header, err error) {
 	switch {
 	case !out.begun():
 		out.progress.noteReplaced()
 		replaceHeader(out.Header(), before)
 		noteLost(r)
-		m.callRespond(r.Context(), out.buffer.original, r, body, err)
+		m.callRespond(r.Context(), out.buffer.original, r, body, reportedError{err})
 		out.buffer.abandon()
 	case clientLeft(r, err): // Streams and downloads often end so, and a recovery outside would log each panic.
 		out.abortAfterHangUp()

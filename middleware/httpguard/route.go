@@ -210,6 +210,7 @@ func (m *route) refuse(w http.ResponseWriter, r *http.Request, body io.ReadClose
 	}
 	if errors.Is(err, guard.ErrInvalid) {
 		m.logMistake(r.Pattern, "httpguard: a route cannot be locked", err)
+		err = reportedError{err}
 	}
 	ctx := r.Context()
 	if mayHaveRun(r, err) { // Only the work around this middleware has run, and not its handler.

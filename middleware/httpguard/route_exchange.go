@@ -14,12 +14,14 @@ import (
 type exchange struct {
 	route   *route
 	request *http.Request
+	inner   *http.Request // The handler has got this one, whose context leads to the lock.
 	body    io.ReadCloser // It replaces that of the request, which may have been read ahead.
 	before  http.Header   // It is the header as the handler found it.
 	out     writer
 
 	ran, aborted bool
 	unfinished   bool // The handler may have been cut short.
+	reported     bool // Its outcome has been reported as unknown.
 }
 
 func (m *route) newExchange(w http.ResponseWriter, r *http.Request, body io.ReadCloser) *exchange {
@@ -42,9 +44,9 @@ func asksForEvents(r *http.Request) bool {
 // run calls the handler, and returns an error if that has left its response unfinished.
 func (x *exchange) run(ctx context.Context) error {
 	x.ran = true
-	inner := x.out.requestFor(context.WithValue(ctx, begunKey{}, true), x.request)
+	x.inner = x.out.requestFor(context.WithValue(ctx, begunKey{}, true), x.request)
 	x.out.setRequestBody(x.body)
-	defer handBack(x.request, inner)
+	defer handBack(x.request, x.inner)
 	returned := false
 	defer func() {
 		switch {
@@ -55,12 +57,13 @@ func (x *exchange) run(ctx context.Context) error {
 			x.out.buffer.end()
 		}
 	}()
-	x.aborted = x.route.run(x.out.expose(), inner)
+	x.aborted = x.route.run(x.out.expose(), x.inner)
 	returned = true
 	cause := x.out.unfinished()
 	x.unfinished = cause != nil
 	if x.unfinished {
-		return cause // With an unfinishedError, work around the route would take a deadline for a lost lock.
+		x.reportIfReplaced(&unfinishedError{cause}) // The lock's span ends with the release.
+		return cause                                // With an unfinishedError, work around the route would take a deadline for a lost lock.
 	}
 	if x.aborted || x.out.progress.adapterNotes().Delegated || saysUnfinished(x.out.buffer.status) {
 		scope.NoteGaveUp(ctx)
@@ -87,6 +90,17 @@ func (x *exchange) answer(err error) {
 	case out.buffer.delivery == hijacked, out.buffer.status >= http.StatusInternalServerError: // Such a status promises nothing.
 		out.buffer.end()
 	default:
+		x.reportIfReplaced(err)
 		x.route.retract(out, x.request, x.body, x.before, err)
 	}
+}
+
+// reportIfReplaced reports an unknown outcome if err will replace the handler's response with a 500. It does that once.
+func (x *exchange) reportIfReplaced(err error) {
+	staysOrBreaksOff := x.aborted || x.out.begun() || x.out.buffer.status >= http.StatusInternalServerError
+	if x.reported || staysOrBreaksOff || clientLeft(x.request, err) {
+		return
+	}
+	x.reported = true
+	reportUnknown(x.inner, err)
 }

@@ -66,7 +66,11 @@ func (m tracker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	returned = true
 	if cause := out.unfinished(); cause != nil {
-		m.retract(out, r, r.Body, before, &unfinishedError{cause})
+		err := &unfinishedError{cause}
+		if !out.begun() && !clientLeft(r, err) {
+			reportUnknown(inner, err)
+		}
+		m.retract(out, r, r.Body, before, err)
 		return
 	}
 	out.buffer.end()

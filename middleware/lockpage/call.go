@@ -113,7 +113,7 @@ func (p *Page) Event(ctx context.Context, e guard.Event) {
 		if c.loss != nil {
 			c.loss.stale++
 		}
-	case guard.RenewFailed, guard.HandedOn, guard.ReleaseFailed: // the end of the call tells of them
+	case guard.RenewFailed, guard.HandedOn, guard.ReleaseFailed, guard.OutcomeUnknown: // the end of the call tells of them
 	}
 }
 
