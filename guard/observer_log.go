@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -12,10 +14,10 @@ import (
 )
 
 // Log is an observer that writes to l. What went wrong is a warning: a lost lease, a
-// stale write, a failed release, a call that failed, and a job that failed, was interrupted, lost its lock,
-// missed a run or is blocked. A call that waited in vain or met a closed Guard is
-// logged at Info, everything else at Debug. Failed renewals are mostly those of all leases
-// at once: the first one in a minute is a warning, too. A nil l is slog.Default.
+// stale write, a failed release, a call that failed, a request whose outcome is unknown, and a job that failed, was
+// interrupted, lost its lock, missed a run or is blocked. A call that waited in vain or met a closed Guard is logged at
+// Info, everything else at Debug. Failed renewals are mostly those of all leases at once:
+// the first one in a minute is a warning, too. A nil l is slog.Default.
 //
 // A run that ends with an error after losing its lock is logged as "job lost its lock". If its function has
 // succeeded all the same, only job.Run logs that, and not while the job is already blocked.
@@ -93,27 +95,66 @@ func (l *logger) Event(ctx context.Context, e Event) {
 }
 
 func (l *logger) End(ctx context.Context, o Outcome) {
+	if o.Result == ResultFailed && errors.Is(o.Err, ErrClosed) { // Every deploy has these, and nothing has failed.
+		msg := "call turned away by shutdown"
+		if o.Leads {
+			msg = "standby stopped by shutdown"
+		}
+		l.write(ctx, slog.LevelInfo, msg, func() []slog.Attr {
+			return append(attrsOf(o.Call, 0, nil), slog.Duration("waited", o.Waited))
+		})
+		return
+	}
 	level, msg := slog.LevelDebug, "lock not acquired"
 	switch o.Result {
 	case ResultAcquired, ResultAfterWait:
 		msg = "lock released"
 	case ResultFailed:
 		level = slog.LevelWarn
-		if errors.Is(o.Err, ErrClosed) { // Every deploy ends the waits of standbys.
-			level = slog.LevelInfo
-		}
 	case ResultTimeout:
 		level = slog.LevelInfo
 	}
-	l.write(ctx, level, msg, func() []slog.Attr {
-		attrs := append(attrsOf(o.Call, int64(o.Token), o.Err), slog.String("result", o.Result), slog.Duration("waited", o.Waited),
-			slog.Duration("held", o.HeldFor), slog.Int("attempts", o.Attempts))
-		if o.Nodes > 0 {
-			attrs = append(attrs, slog.Int("nodes", o.Nodes))
-		}
-		return attrs
-	})
+	l.write(ctx, level, msg, func() []slog.Attr { return attrsOfEnd(o) })
 }
+
+func attrsOfEnd(o Outcome) []slog.Attr {
+	attrs := append(attrsOf(o.Call, int64(o.Token), shortening(o.Err, o.Name)),
+		slog.String("result", o.Result), slog.Duration("waited", o.Waited), slog.Duration("held", o.HeldFor))
+	wasKeptOut := o.Result == ResultAfterWait || errors.Is(o.Err, ErrHeld)
+	switch {
+	case o.Attempts > 0:
+		attrs = append(attrs, slog.Int("attempts", o.Attempts))
+	case wasKeptOut: // Only the first call of a process asks the store.
+		attrs = append(attrs, slog.String("behind", "another call of this process"))
+	}
+	if o.OutageErr != nil && !errors.Is(o.Err, ErrUnavailable) {
+		attrs = append(attrs, slog.Duration("outage", o.Outage), slog.Any("outage_error", shortening(o.OutageErr, o.Name)))
+	}
+	if o.Nodes > 0 {
+		attrs = append(attrs, slog.Int("nodes", o.Nodes))
+	}
+	return attrs
+}
+
+// shownOfName is enough to recognize a name that the same record has in full, such as the hash of an Idempotency-Key.
+const shownOfName = 40
+
+// shortening returns err, which may be nil, with a text in which a long name is cut short.
+func shortening(err error, name string) error {
+	if err == nil || len(name) <= shownOfName {
+		return err
+	}
+	short := strings.ToValidUTF8(name[:shownOfName], "") + "…"
+	return &rewordedError{strings.ReplaceAll(err.Error(), strconv.Quote(name), strconv.Quote(short)), err}
+}
+
+type rewordedError struct {
+	text  string
+	cause error
+}
+
+func (e *rewordedError) Error() string { return e.text }
+func (e *rewordedError) Unwrap() error { return e.cause }
 
 func attrsOf(c Call, token int64, err error) []slog.Attr {
 	attrs := []slog.Attr{slog.String("lock", c.Name)}

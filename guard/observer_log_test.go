@@ -104,7 +104,7 @@ func TestAStandbyThatIsShutDownLogsNoWarning(t *testing.T) {
 		time.Sleep(time.Second)
 		require.NoError(t, g.Shutdown(t.Context()))
 		require.ErrorIs(t, <-done, guard.ErrClosed)
-		assert.Contains(t, out.String(), `level=INFO msg="lock not acquired" lock=a`)
+		assert.Contains(t, out.String(), `level=INFO msg="standby stopped by shutdown" lock=a waited=1s`+"\n")
 		assert.NotContains(t, out.String(), "level=WARN")
 	})
 }

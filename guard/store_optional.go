@@ -75,8 +75,8 @@ func (v Version) Compare(w Version) int {
 // a request for about that long.
 const VersionTTL = 15 * time.Minute
 
-// Checker is a [Store] that can examine its servers. Find it with [As]. Its methods may be called
-// concurrently.
+// Checker is a [Store] that can examine its servers. Programs call [Guard.Check], and tools find it with [As]. Its
+// methods may be called concurrently.
 type Checker interface {
 	// Check returns the [Findings.Err] of Diagnose. Call it at start-up, with a deadline. In a readiness
 	// probe it would take all replicas out at once during an outage of the store.

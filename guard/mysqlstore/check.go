@@ -42,7 +42,7 @@ func (s *Store) Diagnose(ctx context.Context) guard.Findings {
 	}
 	schema := guard.Finding{Topic: "schema", Text: "the table is " + layout}
 	if layout != "InnoDB with names as varbinary" {
-		schema.Err = fmt.Errorf("%w: %w: %s", guard.ErrUnsupported, advice.MySQLLayout, schema.Text)
+		schema.Err = storekit.NotSetUp(fmt.Errorf("%w: %s", advice.MySQLLayout, schema.Text))
 	}
 	durable := guard.Finding{Topic: "persistence", Text: fmt.Sprintf("innodb_flush_log_at_trx_commit is %d and sync_binlog is %d", flush, syncBinlog)}
 	if flush == 0 || flush == 2 || binlog == 1 && syncBinlog != 1 {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"regexp"
 
-	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/safesql"
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/advice"
@@ -115,5 +114,5 @@ func unprepared(a *storekit.Access, cure advice.Text, err error) error {
 	if a.Passing() {
 		return err
 	}
-	return fmt.Errorf("%w: %w", guard.ErrUnsupported, err)
+	return storekit.NotSetUp(err)
 }

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/cas"
 	"github.com/holdfast-go/holdfast/guard/internal/safesql"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/runs"
 )
@@ -112,9 +112,9 @@ func scan(rows *sql.Rows, name string, answer *safesql.Answer) (row cas.Row, err
 	lacksOnlyInbox := len(known) == 1 && known["inbox"] != nil
 	switch err = rows.Scan(targets...); {
 	case lacksOnlyInbox: // The advice for another layout would be to drop the table, with its job records and tokens.
-		return row, fmt.Errorf("%w: %w", guard.ErrUnsupported, advice.MySQLUpgrade)
+		return row, storekit.NotSetUp(advice.MySQLUpgrade)
 	case len(known) > 0:
-		return row, fmt.Errorf("%w: %w: it lacks columns", guard.ErrUnsupported, advice.MySQLLayout)
+		return row, storekit.NotSetUp(fmt.Errorf("%w: it lacks columns", advice.MySQLLayout))
 	case err != nil:
 		return row, err
 	case !primary.Valid: // Its rows may lag, and an administrator could still write them.

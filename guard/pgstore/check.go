@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/internal/probe"
+	"github.com/holdfast-go/holdfast/guard/internal/storekit"
 	"github.com/holdfast-go/holdfast/internal/advice"
 )
 
@@ -138,7 +139,7 @@ func (c *settings) schemaFinding(selected string) guard.Finding {
 	} else if !c.migrated {
 		steps = append(steps, advice.PostgresUpgrade(selected).Error())
 	}
-	cure := advice.PostgresSchema(selected)
+	cure := advice.PostgresMigration(selected)
 	if c.others != "" { // A migration would add a second table.
 		f.Text += "; there is a table holdfast in " + c.others
 		cure = advice.PostgresOtherSchema
@@ -146,7 +147,7 @@ func (c *settings) schemaFinding(selected string) guard.Finding {
 	}
 	f.Advice = strings.Join(steps, "; ")
 	if c.schema == "" {
-		f.Err = fmt.Errorf("%w: %w: %s", guard.ErrUnsupported, cure, f.Text)
+		f.Err = storekit.NotSetUp(fmt.Errorf("%w: %s", cure, f.Text))
 	}
 	return f
 }

@@ -177,7 +177,7 @@ func (s *Store) explain(ctx context.Context, access *storekit.Access, err error)
 		return access.Refused(fmt.Errorf("%w: %w", advice.PostgresGrant(s.schema), err))
 	case slices.Contains(missing, code) && access.Passing():
 	case slices.Contains(missing, code):
-		return fmt.Errorf("%w: %w: %w", guard.ErrUnsupported, advice.PostgresSchema(s.schema), err)
+		return storekit.NotSetUp(fmt.Errorf("%w: %w", advice.PostgresSchema(s.schema), err))
 	case mentions(err, []string{"unsupported startup parameter: search_path", "unsupported startup parameter: options", "parameter in options: search_path"}):
 		return s.login.Refused(fmt.Errorf("%w: %w", advice.PgBouncerSearchPath, err))
 	case strings.Contains(err.Error(), "bouncer config error"):

@@ -130,7 +130,7 @@ func (s *Store) savedRows(ctx context.Context, from, arg string) ([]savedRow, in
 // an older release have rights on the table holdfast only.
 func explainRights(err error) error {
 	if refused, ok := errors.AsType[*storekit.Error](err); ok && sqlState(err) == insufficientPrivilege {
-		return fmt.Errorf("%w: %w", guard.ErrUnsupported, refused.Unwrap())
+		return storekit.NotSetUp(refused.Unwrap())
 	}
 	return err
 }

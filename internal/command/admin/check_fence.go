@@ -33,7 +33,8 @@ func (c *fenceCheck) run(ctx context.Context) []finding {
 	db := c.database.Open()
 	defer db.Close()
 
-	exists, err := c.database.HasTable(ctx, db, c.table)
+	layout, err := c.database.Layout(ctx, db, c.table)
+	exists := layout != ""
 	switch {
 	case c.database.IsDenial(err):
 		return c.note("this user cannot write to %s, and may not see whether that table exists", err)

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -21,7 +20,7 @@ Prints the SQL that creates or updates the tables for locks and fences. The data
 client, goose and golang-migrate take it as it is. It may run repeatedly.
 
 Flags:
-  --apply           run it on the database of --store
+  --apply           run it on the database of --store, and say what has changed
   --only PART       locks or fences; default both
   --fence-table T   default holdfast_fence, in --schema if that is given
   --dialect D       postgres, mysql, mariadb, or with --only fences sqlite; default
@@ -168,24 +167,4 @@ func (o *schemaOptions) preconditions() (script string) {
 		script += fmt.Sprintf(refuseSecondTable, strings.ToLower(o.table))
 	}
 	return script
-}
-
-func (o *schemaOptions) applyTo(store *stores.Store, script string) int {
-	ctx, stop := cli.Interruptible(context.Background())
-	defer stop()
-	var err error
-	if store.Migrate != nil && o.only != "fences" {
-		err = store.Migrate(ctx)
-	}
-	if err == nil && script != "" {
-		err = store.Exec(ctx, script)
-	}
-	if err != nil {
-		if code, interrupted := cli.Interrupted(ctx); interrupted {
-			return code
-		}
-		return cli.Fail(os.Stderr, cli.Unavailable, "schema: %v", err)
-	}
-	fmt.Println("The schema is up to date.")
-	return cli.OK
 }

@@ -24,37 +24,37 @@ type lastRun struct {
 	now time.Time // by the store's clock
 }
 
-// loadRun returns nil unless a run is recorded for l. A lock is shown even if its record cannot be
-// read, for example by a user whose rights cover only locks.
-func (c *command) loadRun(ctx context.Context, l lock) (*lastRun, *job.Info) {
+// loadRecord adds to l what is saved beside its name. A lock is shown even if that cannot be read, for example by
+// a user whose rights cover only locks.
+func (c *command) loadRecord(ctx context.Context, l *lock) {
 	var h guard.State
 	if len(l.holders) > 0 {
 		h = l.holders[0]
 	}
 	if c.saver == nil || h.Foreign || h.Places > 0 || h.Value != "" {
-		return nil, nil
+		return
 	}
 	saved, info, err := c.loadJob(ctx, l.name)
 	if err != nil {
 		if ctx.Err() == nil && !errors.Is(err, guard.ErrUnsupported) {
 			c.warnOnce.Do(func() { cli.Fail(os.Stderr, 0, "%s: cannot read the runs of jobs: %v", c.verb, err) })
 		}
-		return nil, nil
+		return
 	}
+	l.job, l.lacksValue = info, saved.Value == ""
 	run := runs.Latest(saved.Value, saved.Time)
 	if run == nil || run.Precedes(h.Token) {
-		return nil, info
+		return
 	}
 	if info != nil && info.Last().State != "" {
 		// The record alone cannot tell that the runner has died.
 		a := info.Last()
 		run = &runs.Run{State: runs.State(a.State), Holder: a.Holder, Began: a.Began, Ended: a.Ended, Error: a.Error}
 	}
-	last := &lastRun{State: run.State, Holder: run.Holder, Began: run.Began, Error: run.Error, now: cmp.Or(saved.Time, time.Now())}
+	l.run = &lastRun{State: run.State, Holder: run.Holder, Began: run.Began, Error: run.Error, now: cmp.Or(saved.Time, time.Now())}
 	if !run.Ended.IsZero() {
-		last.Ended = &run.Ended
+		l.run.Ended = &run.Ended
 	}
-	return last, info
 }
 
 // loadJob returns the saved value of a name, and its status if package job has written it.

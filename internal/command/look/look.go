@@ -208,14 +208,19 @@ type lock struct {
 	line    []guard.State
 	run     *lastRun  // nil unless it is a job
 	job     *job.Info // nil unless it is a job of package job
+
+	lacksValue bool // The store has answered that no value or record is saved beside the name.
 }
+
+// isUnknown reports whether the store has nothing at all under l's name.
+func (l lock) isUnknown() bool { return l.lacksValue && len(l.holders) == 0 && len(l.line) == 0 }
 
 func (c *command) look(ctx context.Context, name string) (l lock, err error) {
 	l.name = name
 	l.holders, l.line, err = c.store.Inspect(ctx, name)
 	slices.SortFunc(l.holders, func(a, b guard.State) int { return cmp.Compare(a.Token, b.Token) })
 	if err == nil {
-		l.run, l.job = c.loadRun(ctx, l)
+		c.loadRecord(ctx, &l)
 		err = context.Cause(ctx) // A read that was cut short must not look as if there were no record.
 	}
 	if len(l.holders) == 0 && l.run == nil && l.job == nil { // It may be a misplaced address.

@@ -3,11 +3,13 @@ package look
 import (
 	"context"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/advice"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
@@ -22,6 +24,10 @@ func (c *command) show(ctx context.Context) (int, error) {
 	}
 	if len(l.holders) == 0 {
 		fmt.Fprintln(c.out, plain(l.name), "is free")
+	}
+	if l.isUnknown() { // Stores forget a lock when it is released, so the name may well be right.
+		cli.Fail(os.Stderr, cli.OK, "show: the store knows nothing of this name: it has no holder, waiter, job or saved value. "+
+			`That is normal for an idle lock. If you expected more, check the spelling; "%s" lists the names that are taken.`, advice.OnStore("holdfast ls"))
 	}
 	for _, h := range l.holders {
 		status := is(h)

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-go/holdfast/middleware/ginguard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 	"github.com/holdfast-go/holdfast/otelx"
+	"github.com/holdfast-go/holdfast/retry"
 )
 
 func main() {
@@ -50,6 +51,11 @@ func run() error {
 	locks, err := guard.New(store, guard.Observe(otelx.New()))
 	if err != nil {
 		return err
+	}
+	if err := locks.Check(context.Background()); retry.IsPermanent(err) {
+		return err // The store is unfit for locks, or refuses the login.
+	} else if err != nil {
+		log.Print(err) // This is guard.ErrUnavailable. An outage must not keep the service from starting.
 	}
 	router := newRouter(locks, gin.Accounts{os.Getenv("SHOP_USER"): os.Getenv("SHOP_PASSWORD")})
 	return serve(locks, &http.Server{Addr: os.Getenv("HTTP_ADDR"), Handler: router, ReadHeaderTimeout: 5 * time.Second})

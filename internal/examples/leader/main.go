@@ -39,6 +39,11 @@ func run() error {
 	if err != nil {
 		return err
 	}
+	if err := locks.Check(ctx); retry.IsPermanent(err) {
+		return err // The store is unfit for locks, or refuses the login.
+	} else if err != nil {
+		log.Print(err) // This is guard.ErrUnavailable. An outage must not keep the service from starting.
+	}
 	name := locks.Name("reconciler")
 	var follower sync.WaitGroup
 	follower.Go(func() { follow(ctx, name) })

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 	"github.com/holdfast-go/holdfast/otelx"
+	"github.com/holdfast-go/holdfast/retry"
 )
 
 func main() {
@@ -48,6 +49,11 @@ func run() error {
 	locks, err := guard.New(store, guard.Observe(otelx.New(), guard.Log(nil)))
 	if err != nil {
 		return err
+	}
+	if err := locks.Check(context.Background()); retry.IsPermanent(err) {
+		return err // The store is unfit for locks, or refuses the login.
+	} else if err != nil {
+		log.Print(err) // This is guard.ErrUnavailable. An outage must not keep the service from starting.
 	}
 	orders := locks.Class("order")
 	mux.Handle("POST /orders/{id}/pay", httpguard.New(orders, httpguard.Int("id"))(http.HandlerFunc(pay)))
