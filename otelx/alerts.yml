@@ -7,7 +7,8 @@ groups:
   # a gap in scraping.
   - name: holdfast-locks
     rules:
-      # This counts a loss when it is found. It leaves out work that MaxHold or a shutdown has ended.
+      # This counts a loss when it is found, and a request whose outcome is unknown. It leaves out other work that
+      # MaxHold or a shutdown has ended.
       - alert: HoldfastLockLost
         expr: |
           group by (job, distributed_lock_class) (
