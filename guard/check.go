@@ -12,8 +12,8 @@ import (
 // of missing persistence, goes to the logger of g's [Log], or else to slog.Default. An invalid g returns its [Guard.Err].
 //
 // If retry.IsPermanent is true for the error, somebody has to change the setup, so exit. That is so for a Redis that
-// can evict keys, a database without the schema, and a wrong password. Any other error is an outage, and matches
-// [ErrUnavailable]. Log it and go on, or no replica could start until the store is back.
+// can evict keys, a database without the schema, and a wrong password, although some of those match [ErrUnavailable].
+// Any other error is an outage. Log it and go on, or no replica could start until the store is back.
 func (g *Guard) Check(ctx context.Context) error {
 	if err := g.Err(); err != nil {
 		return err

@@ -1,8 +1,12 @@
 package guard
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // This file adds up how long observed calls have waited for the store rather than for a holder, for [Outcome]. Such a wait
@@ -19,12 +23,24 @@ func (c *call) noteOutage(since, now time.Time, failure error) {
 	if c.observed == nil || !isOutage(since, now, failure) {
 		return
 	}
-	waited := now.Sub(latest(since, c.began))
 	if failure == nil {
-		failure = &outageError{name: c.name, address: c.guard.health.Server(c.name), took: now.Sub(since)}
+		failure = c.guard.outage(c.name, since, nil)
 	}
 	met := c.observed.ensureMishaps()
-	met.outage, met.outageErr = met.outage+waited, failure
+	from := latest(latest(since, c.began), met.outageEnd)
+	met.outage += max(now.Sub(from), 0)
+	met.outageErr, met.outageEnd = failure, now
+}
+
+// ReportOutage implements [scope.Reporter]. It takes Guard.mu itself.
+func (w *work) ReportOutage(earlier scope.Outage) {
+	if w.observed == nil {
+		return
+	}
+	w.guard.mu.Lock()
+	defer w.guard.mu.Unlock()
+	met := w.observed.ensureMishaps()
+	met.outage, met.outageErr = met.outage+earlier.Length, cmp.Or(met.outageErr, earlier.Err)
 }
 
 // owedAnswer returns since when the store has owed q a grant or a refusal, and its last failure in that time. The time is
@@ -55,28 +71,38 @@ func (q *queue) endOutage() {
 	}
 }
 
-// leaveOutage counts the present outage, if there is one, for a call that leaves q. Guard.mu is held.
-func (q *queue) leaveOutage(c *call) {
+// leaveOutage counts the present outage, if there is one, for a call whose wait ends with err or with a lease. Guard.mu is held.
+func (q *queue) leaveOutage(c *call, err error) {
 	if c.observed == nil {
 		return
 	}
-	if since, failure := q.owedAnswer(); !since.IsZero() {
-		c.noteOutage(since, time.Now(), failure)
+	since, failure := q.owedAnswer()
+	if since.IsZero() {
+		return
 	}
+	if failure == nil && errors.Is(err, ErrUnavailable) && !fromOwnLimit(err) { // Try gives up just before the second is over.
+		failure = err
+	}
+	c.noteOutage(since, time.Now(), failure)
 }
 
-// noteOutageInWork counts the wait of a read or write of name for the call that holds name, if ctx belongs to one. It
-// takes Guard.mu itself.
-func (g *core) noteOutageInWork(ctx context.Context, name string, since time.Time, failure error) {
+// noteOutageOfValue counts the wait of a read or write of name for the call that holds name, if ctx belongs to one.
+// Otherwise it offers it to the caller. It takes Guard.mu itself.
+func (g *core) noteOutageOfValue(ctx context.Context, name string, since time.Time, failure error) {
 	now := time.Now()
 	if !isOutage(since, now, failure) {
 		return
 	}
-	c, _ := callOf(ctx, g, name)
-	if c == nil {
+	if failure == nil {
+		failure = g.outage(name, since, nil)
+	}
+	if c, _ := callOf(ctx, g, name); c != nil {
+		c.guard.mu.Lock()
+		defer c.guard.mu.Unlock()
+		c.noteOutage(since, now, failure)
 		return
 	}
-	c.guard.mu.Lock()
-	defer c.guard.mu.Unlock()
-	c.noteOutage(since, now, failure)
+	if outage, _ := scope.ObservedFailures(ctx); outage != nil {
+		*outage = scope.Outage{Length: now.Sub(since), Err: failure}
+	}
 }

@@ -2,6 +2,7 @@ package guard_test
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
@@ -89,6 +90,59 @@ func TestSilenceIsAnOutageFromASecondOn(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestACallThatGivesUpDuringItsFirstRequestHasItsOutage(t *testing.T) {
+	for name, row := range map[string]struct {
+		mode   int32
+		option guard.Option
+		want   time.Duration
+	}{
+		"Wait on a silent store":    {frozen, guard.Wait(5 * time.Second), 5 * time.Second},
+		"NoWait on a silent store":  {frozen, guard.NoWait(), time.Second},
+		"NoWait on a failing store": {refuses, guard.NoWait(), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T) {
+				store := newFaults()
+				store.mode.Store(row.mode)
+				g := newGuard(t, store, row.option)
+				assertOutage(t, row.want, <-outcomeOf(t, g, 0, nothing))
+				store.mode.Store(passes)
+				require.NoError(t, g.Close(t.Context()))
+			})
+		})
+	}
+}
+
+func TestAWaitThatIsShorterThanARoundTripIsNoOutage(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		g := newGuard(t, acrossLink(memstore.New(), always(100*time.Millisecond)), guard.Wait(10*time.Millisecond))
+		o := <-outcomeOf(t, g, 0, nothing)
+		require.ErrorIs(t, o.Err, guard.ErrUnavailable)
+		assert.NoError(t, o.OutageErr)
+		require.NoError(t, g.Close(t.Context()))
+	})
+}
+
+func TestReadsThatWaitSideBySideCountOnce(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := memstore.New()
+		g := newGuard(t, store)
+		o := <-outcomeOf(t, g, 0, func(ctx context.Context) error {
+			outageBetween(store, 0, 2*time.Second)
+			var all sync.WaitGroup
+			for range 4 {
+				all.Go(func() {
+					_, _, err := guard.Load[int](ctx, g.Name("a"))
+					assert.NoError(t, err)
+				})
+			}
+			all.Wait()
+			return nil
+		})
+		assert.Equal(t, o.HeldFor, o.Outage)
+	})
 }
 
 func TestAnOutageDuringASaveCountsForItsLock(t *testing.T) {

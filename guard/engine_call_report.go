@@ -38,7 +38,8 @@ type mishaps struct {
 	lost      time.Duration // The lease was lost this long after the call began, if it was.
 	outage    time.Duration // See [Outcome].
 	outageErr error
-	unknown   error // The outcome of the call's request is unknown for this reason.
+	outageEnd time.Time // The last wait has ended then. Waits of the work can overlap, and count once.
+	unknown   error     // The outcome of the call's request is unknown for this reason.
 }
 
 // ensureMishaps is for a change of o's mishaps. Guard.mu is held.
@@ -177,7 +178,7 @@ func (c *call) reportStale(err *fence.StaleError) {
 	c.report(Event{Kind: Stale, Token: err.Presented, Err: err})
 }
 
-// ReportUnknown serves [scope.ReportUnknown]. If no [Log] has seen the event, the default logger gets it. It takes
+// ReportUnknown implements [scope.Reporter]. If no [Log] has seen the event, the default logger gets it. It takes
 // Guard.mu itself.
 func (w *work) ReportUnknown(u scope.UnknownOutcome) {
 	c := (*call)(w)

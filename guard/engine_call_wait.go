@@ -50,6 +50,7 @@ func (c *call) settleFirst(ctx context.Context, got grant, answer error) (err er
 		err = q.waitError(&c.demand, answer, false)
 	}
 	if err != nil {
+		q.leaveOutage(c, err)
 		c.moveTo(phaseRefused)
 	}
 	q.announce()

@@ -63,7 +63,7 @@ func (g *core) retryRequest(ctx context.Context, name string, request func(conte
 	}
 	var last error
 	began := time.Now()
-	defer func() { g.noteOutageInWork(ctx, name, began, last) }()
+	defer func() { g.noteOutageOfValue(ctx, name, began, last) }()
 	for end := began.Add(outageLimit); ctx.Err() == nil; delay = min(2*delay, time.Second/2) {
 		if !time.Now().Before(end) {
 			return g.outage(name, began, last)

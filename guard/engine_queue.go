@@ -218,7 +218,7 @@ func (q *queue) dismiss(c *call, err error) {
 		q.scheduled--
 		q.core.scheduled--
 	}
-	q.leaveOutage(c)
+	q.leaveOutage(c, err)
 	if c.reportsWaits() {
 		c.observed.blocker = q.timeline.blockers(c.began)
 	}

@@ -175,6 +175,15 @@ func TestAnUnknownOutcomeIsReportedOnce(t *testing.T) {
 			route:  func(r *till) http.Handler { return r.once(r.lock(losingTheOrder(r, cutShort))) },
 			hasKey: true, spans: []string{"lock order", "lock payment"}, count: byOrder,
 		},
+		"a handler reports a lost lock as a cancellation": {
+			route: func(r *till) http.Handler {
+				return r.lock(losingTheOrder(r, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+					cutShort(w, r)
+					httpguard.Error(w, r, r.Context().Err())
+				})))
+			},
+			spans: []string{"lock order"}, count: byOrder,
+		},
 		"a locked handler is cut short": {
 			route: func(r *till) http.Handler { return r.lock(cutShort) }, spans: []string{"lock order"}, count: byOrder,
 		},

@@ -3,6 +3,8 @@ package otelx_test
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/memstore"
 	"github.com/holdfast-go/holdfast/otelx"
 )
 
@@ -40,6 +43,24 @@ func TestAWaitForTheStoreIsOnTheLocksSpan(t *testing.T) {
 				assert.Equal(t, row.text, text.AsString())
 				assert.Regexp(t, "^lock order Unset outcome=acquired ", s.traces()[0])
 			})
+		})
+	}
+}
+
+func TestAnOutageBeforeTheLockOfAKeyIsOnItsSpan(t *testing.T) {
+	for outage, status := range map[time.Duration]int{time.Second: http.StatusOK, time.Minute: http.StatusServiceUnavailable} {
+		synctest.Test(t, func(t *testing.T) {
+			replica, began := newTill(t, memstore.New()), time.Now()
+			replica.store.SetOutage(true)
+			time.AfterFunc(outage, func() { replica.store.SetOutage(false) })
+			require.Equal(t, status, pay(t.Context(), replica.once(http.HandlerFunc(ok))))
+
+			span := replica.span(t, "lock payment")
+			length, _ := attr(span.Attributes(), "distributed_lock.outage.duration")
+			text, _ := attr(span.Attributes(), "distributed_lock.outage.error")
+			assert.InDelta(t, time.Since(began).Seconds(), length.AsFloat64(), 0.001)
+			assert.Contains(t, text.AsString(), "simulated outage")
+			assert.LessOrEqual(t, strings.Count(replica.log.String(), "payment/idempotency/"), 2, "the name stands once, and once cut short")
 		})
 	}
 }

@@ -68,7 +68,7 @@ func (a *access) read(ctx context.Context) (guard.Saved, error) {
 // that could become overdue, so they get each failure as a failed call.
 func (a *access) readUnlocked(ctx context.Context) (guard.Saved, error) {
 	if !a.hasRead {
-		ctx = scope.WithObservedFailures(ctx)
+		ctx = scope.WithObservedFailures(ctx, nil)
 	}
 	return a.read(ctx)
 }

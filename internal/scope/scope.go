@@ -67,14 +67,3 @@ func Request(ctx context.Context) fmt.Stringer {
 	name, _ := ctx.Value(requestKey{}).(fmt.Stringer)
 	return name
 }
-
-type observedKey struct{ Key }
-
-// WithObservedFailures returns a context under which a guard.Load or guard.Save that fails is passed to the Guard's
-// observers as a failed call. It is for a read or write whose failure keeps work from reaching its lock.
-func WithObservedFailures(ctx context.Context) context.Context {
-	return context.WithValue(ctx, observedKey{}, true)
-}
-
-// HasObservedFailures reports whether ctx comes from [WithObservedFailures].
-func HasObservedFailures(ctx context.Context) bool { return ctx.Value(observedKey{}) != nil }

@@ -1,10 +1,13 @@
 package httpguard
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 
+	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
@@ -36,13 +39,25 @@ func (p problem) saysUnknown() bool {
 // Idempotency-Key if there is one, and otherwise for the innermost lock. Without any lock it can only log.
 func reportUnknown(r *http.Request, cause error) {
 	ctx, route := r.Context(), routeOf(r)
+	cause = withLoss(ctx, cause)
 	if c := claimAround(r); c != nil {
 		c.reportUnknown(route, cause)
 		return
 	}
-	if !scope.ReportUnknown(ctx, scope.UnknownOutcome{Route: route, Cause: cause}) {
-		slog.WarnContext(ctx, "outcome of a request is unknown", "route", route, "error", cause)
+	if lock := scope.ReporterOf(ctx); lock != nil {
+		lock.ReportUnknown(scope.UnknownOutcome{Route: route, Cause: cause})
+		return
 	}
+	slog.WarnContext(ctx, "outcome of a request is unknown", "route", route, "error", cause)
+}
+
+// withLoss adds the loss of a lock that has interrupted ctx to err. Handlers and drivers often report only the cancellation.
+func withLoss(ctx context.Context, err error) error {
+	loss, wasLost := errors.AsType[*guard.LostError](guard.Cause(ctx))
+	if !wasLost || errors.Is(err, loss) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", err, loss)
 }
 
 func routeOf(r *http.Request) string {

@@ -64,6 +64,7 @@ type claim struct {
 	request, id string
 	key         string // It is the Idempotency-Key as the client sent it.
 	lock        *guard.Lock
+	outage      scope.Outage  // The first read has waited this long for the store, before there was a lock to show it.
 	trip        time.Duration // Acquiring the lock took this long, counted up to a second. More than that is no sign of distance.
 
 	done func() // It ends the tracking of ctx, which lasts until the outcome is stored.
@@ -90,10 +91,12 @@ func claimAround(r *http.Request) *claim {
 	return c
 }
 
+func (c *claim) reporter() scope.Reporter { return scope.ReporterOf(c.lock.Context()) }
+
 // reportUnknown reports that the request with c's key has an unknown outcome. Only the first call does that.
 func (c *claim) reportUnknown(route string, cause error) {
 	if c.reported.CompareAndSwap(false, true) {
-		scope.ReportUnknown(c.lock.Context(), scope.UnknownOutcome{Route: route, IdempotencyKey: c.key, Cause: cause})
+		c.reporter().ReportUnknown(scope.UnknownOutcome{Route: route, IdempotencyKey: c.key, Cause: cause})
 	}
 }
 
@@ -115,7 +118,7 @@ func (c *claim) completed(r *response) *record {
 // may run and finish must be called.
 func (c *claim) begin(locks *guard.Guard) (*response, error) {
 	// Replays take no lock, so they do not refuse each other.
-	earlier, err := c.load(scope.WithObservedFailures(c.ctx))
+	earlier, err := c.load(scope.WithObservedFailures(c.ctx, &c.outage))
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +149,10 @@ func (c *claim) begin(locks *guard.Guard) (*response, error) {
 func (c *claim) readLimit() time.Duration { return max(storeWait, tripsPerRead*c.trip) }
 
 func (c *claim) beginLocked() (*response, error) {
-	ctx, cancel := context.WithTimeout(scope.WithObservedFailures(c.lock.Context()), c.readLimit()+storeWait)
+	if c.outage.Err != nil {
+		c.reporter().ReportOutage(c.outage)
+	}
+	ctx, cancel := context.WithTimeout(scope.WithObservedFailures(c.lock.Context(), nil), c.readLimit()+storeWait)
 	defer cancel()
 	earlier, err := c.load(ctx)
 	if err == nil && earlier == nil {

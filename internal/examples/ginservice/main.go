@@ -55,7 +55,7 @@ func run() error {
 	if err := locks.Check(context.Background()); retry.IsPermanent(err) {
 		return err // The store is unfit for locks, or refuses the login.
 	} else if err != nil {
-		log.Print(err) // This is guard.ErrUnavailable. An outage must not keep the service from starting.
+		log.Print(err) // The store is unavailable for now, which must not keep the service from starting.
 	}
 	router := newRouter(locks, gin.Accounts{os.Getenv("SHOP_USER"): os.Getenv("SHOP_PASSWORD")})
 	return serve(locks, &http.Server{Addr: os.Getenv("HTTP_ADDR"), Handler: router, ReadHeaderTimeout: 5 * time.Second})

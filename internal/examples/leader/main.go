@@ -42,7 +42,7 @@ func run() error {
 	if err := locks.Check(ctx); retry.IsPermanent(err) {
 		return err // The store is unfit for locks, or refuses the login.
 	} else if err != nil {
-		log.Print(err) // This is guard.ErrUnavailable. An outage must not keep the service from starting.
+		log.Print(err) // The store is unavailable for now, which must not keep the service from starting.
 	}
 	name := locks.Name("reconciler")
 	var follower sync.WaitGroup

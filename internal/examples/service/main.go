@@ -53,7 +53,7 @@ func run() error {
 	if err := locks.Check(context.Background()); retry.IsPermanent(err) {
 		return err // The store is unfit for locks, or refuses the login.
 	} else if err != nil {
-		log.Print(err) // This is guard.ErrUnavailable. An outage must not keep the service from starting.
+		log.Print(err) // The store is unavailable for now, which must not keep the service from starting.
 	}
 	orders := locks.Class("order")
 	mux.Handle("POST /orders/{id}/pay", httpguard.New(orders, httpguard.Int("id"))(http.HandlerFunc(pay)))
