@@ -161,7 +161,7 @@ func TestALostLockReplacesACompressedResponseAndLogsTheHandlersError(t *testing.
 	got := post(t, app, "/orders/42", "Accept-Encoding", "gzip")
 	assert.Equal(t, "lost", got.code())
 	assert.NotContains(t, got.header, "Content-Encoding")
-	assert.NotContains(t, logged.String(), "fiberlock:", "the handler has no error")
+	assert.Regexp(t, `^[^\n]*"outcome of a request is unknown"[^\n]*\n$`, logged.String(), "the handler has no error to log beside that")
 
 	assert.Equal(t, "lost", post(t, app, "/orders/42?declined=true").code())
 	assert.Contains(t, logged.String(), errDeclined.Error())
