@@ -8,8 +8,8 @@ import (
 // Check finds out whether the store is fit for locks. Call it once at start-up. It takes a lock with a name of its own and
 // reads the server's settings, for which a silent server takes about 10 s unless ctx ends earlier.
 //
-// It returns the error of the store's [Checker], and nil for a store that is none. Each warning of the store, such as one
-// of missing persistence, goes to the logger of g's [Log], or else to slog.Default. An invalid g returns its [Guard.Err].
+// It returns the error of the store's check, or nil if the store is not a [Checker]. Each warning, such as one of missing
+// persistence, goes to the logger of g's [Log], or else to slog.Default. An invalid Guard returns its [Guard.Err].
 //
 // If retry.IsPermanent is true for the error, somebody has to change the setup, so exit. That is so for a Redis that
 // can evict keys, a database without the schema, and a wrong password, although some of those match [ErrUnavailable].

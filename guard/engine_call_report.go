@@ -42,7 +42,7 @@ type mishaps struct {
 	unknown   error     // The outcome of the call's request is unknown for this reason.
 }
 
-// ensureMishaps is for a change of o's mishaps. Guard.mu is held.
+// ensureMishaps returns o's mishaps, and allocates them at the first use. Guard.mu is held.
 func (o *observation) ensureMishaps() *mishaps {
 	if o.mishaps == nil {
 		o.mishaps = new(mishaps)

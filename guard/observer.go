@@ -21,7 +21,7 @@ import (
 // ended context, closed Guard, nested) has Begin and End and no event. With the
 // option Keep, the last call that used a kept name may have a Lost or a
 // ReleaseFailed after its End; a goroutine that outlives its work may bring a Stale.
-// OutcomeUnknown follows the End if the handler had finished, and only the loss of its lease has voided the response.
+// OutcomeUnknown comes after the End if a handler has finished its response, but has lost its lease.
 type Observer interface {
 	// Begin returns the context under which the call goes on: a span put into
 	// it becomes the parent of everything in the work.

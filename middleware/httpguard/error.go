@@ -54,8 +54,9 @@ type problem struct {
 //
 // Without Track, Error cannot know of work that had ended before the call which failed.
 //
-// The client never sees the text of err, so Error logs the error behind a 500 to slog.Default, with the route. An unknown
-// outcome is reported as the package comment describes instead. Neither is done again for what a middleware has reported.
+// The client never sees the text of err, so Error logs the error behind a 500 to slog.Default, with the route. For an
+// unknown outcome, see "Reports of unknown outcomes" in the package comment. Error does not log an error that a middleware
+// has reported already.
 func Error(w http.ResponseWriter, r *http.Request, err error) {
 	p := problemOf(r, err)
 	if p.saysUnknown() {
