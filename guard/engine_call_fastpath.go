@@ -91,6 +91,9 @@ func (c *call) take(now renew.Moment) error {
 		if c.phase == phaseWorking { // The lock was free.
 			return nil
 		}
+		if c.phase == phaseQueued && c.plan.group != nil { // A group must not hold later names while it waits.
+			c.plan.group.ahead.dropRound()
+		}
 		if err := c.awaitLease(); err != nil {
 			return err
 		}
@@ -128,7 +131,7 @@ func (c *call) enter(now renew.Moment, hadTurn bool) error {
 // during the request.
 func (c *call) ask(asked renew.Moment) (err error) {
 	g, ctx := c.guard, c.work
-	got := grant{asked: c.request("")}
+	got := grant{asked: c.request(""), term: renew.Term{Asked: asked}}
 	if c.wait >= 0 { // Only package context can give a deadline to the contexts that a store derives from this one.
 		limit := c.began.Add(c.storeTimeout())
 		if c.storeTimeout() >= tryLimit { // A shorter one may end during a healthy request.
@@ -140,12 +143,7 @@ func (c *call) ask(asked renew.Moment) (err error) {
 	}
 	c.attempts++
 	g.watch(c, asked.Time, c.attemptTimeout())
-	g.unlocked(func() {
-		c.owner = newOwner()
-		got.asked.Owner = c.owner
-		got.lease, err = g.admit(ctx, &got.asked, asked.Time)
-	})
-	got.term = renew.Term{Asked: asked, Until: got.lease.Until}
+	g.unlocked(func() { err = c.sendFirst(ctx, &got) })
 	if err != nil { // The sweep goes on watching, since the request may be repeated with a new owner.
 		return c.settleFirst(ctx, got, err)
 	}
@@ -163,6 +161,24 @@ func (c *call) ask(asked renew.Moment) (err error) {
 	c.hold(got.term, now)
 	c.begin()
 	return nil
+}
+
+// sendFirst sends the request in got, and adds the answer. A call whose group has an early lease for it takes that instead.
+// Guard.mu is not held.
+func (c *call) sendFirst(ctx context.Context, got *grant) (err error) {
+	ready := got.term.Asked.Time
+	if group := c.plan.group; group != nil {
+		if early, ok := group.ahead.take(ctx, c.name); ok {
+			*got, c.owner = early, early.asked.Owner
+			return nil
+		}
+		ready = time.Now()
+	}
+	c.owner = newOwner()
+	got.asked.Owner = c.owner
+	got.lease, err = c.guard.admit(ctx, &got.asked, ready)
+	got.term.Until = got.lease.Until
+	return err
 }
 
 // run calls fn under c's lease and releases it, also during a panic or Goexit.
@@ -250,16 +266,11 @@ func (c *call) release(l *Lease, began, now time.Time) (err error) {
 // that was not confirmed goes on in the background. Guard.mu is held.
 func (c *call) vacate(l *Lease, began time.Time, err error) {
 	g, q := c.guard, c.queue
-	answered := released(err)
 	switch {
 	case q == nil:
 		g.removeAlone(c)
 	case q.holder == c:
-		q.endTurn(began, answered)
+		q.endTurn(began, released(err))
 	}
-	if answered {
-		g.undos.Answered(l.Name, l.Until, releaseResult(l, err))
-	} else {
-		g.undoLocked(*l, began)
-	}
+	g.settleRelease(l, began, err)
 }

@@ -15,6 +15,7 @@ type group struct {
 	calls  map[string]*call // It has the calls by name, and is complete before the work begins.
 	last   *call            // The work runs with this call's context. It is nil until the work begins.
 	cancel func(error)      // It ends the work when one of the leases is lost.
+	ahead  lookahead        // It asks for free names before their calls begin.
 
 	lost context.Context // It is [nest.lost] for any of the leases.
 	lose context.CancelCauseFunc
@@ -41,8 +42,10 @@ func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(conte
 	together.group = &group{groupTerms: terms, calls: make(map[string]*call, len(names)), cancel: cancel}
 	together.group.lost, together.group.lose = context.WithCancelCause(context.Background())
 	var calls []*call
+	var previous *call
 	returned := false
 	defer func() {
+		defer together.group.ahead.close(names[0].guard.policy.releaseWithin)()
 		err = finishAll(calls, returned, err)
 		if together.group.last != nil { // The work began, and may have panicked.
 			for _, c := range calls {
@@ -50,16 +53,17 @@ func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(conte
 			}
 		}
 	}()
-	for _, n := range names {
+	for i, n := range names {
 		if terms.isOneLock && len(calls) > 0 {
 			n = n.sharingWaitWith(calls[0])
 		}
+		together.group.ahead.advance(previous, n, names[i+1:])
 		c, err := acquire(ctx, n, n.waits(), together)
 		if err != nil {
 			returned = true
 			return false, err
 		}
-		calls, together.group.calls[n.name] = append(calls, c), c
+		calls, together.group.calls[n.name], previous = append(calls, c), c, c
 		if len(calls) <= maxNested {
 			ctx = c.ctx
 		}

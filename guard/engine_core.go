@@ -113,6 +113,9 @@ func (g *core) backgroundLocked(f func()) {
 	}()
 }
 
+// isInUse reports whether a call of this process holds name exclusively or waits for it. Guard.mu is held.
+func (g *core) isInUse(name string) bool { return g.alone[name] != nil || g.queues[name] != nil }
+
 // addAlone lists c as the only call for its name. Guard.mu is held.
 func (g *core) addAlone(c *call) { g.alone[c.name] = c }
 

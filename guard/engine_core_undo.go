@@ -27,6 +27,16 @@ func (g *core) newUndoQueue() *undo.Queue {
 // owner: the store then removes any lease or position that the owner has.
 func (g *core) undoLocked(l Lease, since time.Time) { g.undos.Add(g.releaseOf(l, since)) }
 
+// settleRelease takes the result of a release that was sent without package undo, and has it repeated unless it was
+// answered. Guard.mu is held.
+func (g *core) settleRelease(l *Lease, since time.Time, err error) {
+	if released(err) {
+		g.undos.Answered(l.Name, l.Until, releaseResult(l, err))
+	} else {
+		g.undoLocked(*l, since)
+	}
+}
+
 // abandonLocked abandons the owner of r. answer is the last answer to r, or nil if r was cancelled before any.
 func (g *core) abandonLocked(r Request, answer error) {
 	release := g.releaseOf(Lease{Request: r}, time.Now())
