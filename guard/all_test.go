@@ -3,6 +3,7 @@ package guard_test
 import (
 	"context"
 	"errors"
+	"runtime"
 	"strconv"
 	"sync"
 	"testing"
@@ -234,6 +235,33 @@ func BenchmarkAll(b *testing.B) {
 			b.ReportMetric(float64(b.Elapsed())/float64(b.N*n), "ns/name")
 		})
 	}
+}
+
+// Ten times the names must not take much more than ten times as long. Run it with -cpu 1, which makes that the CPU time.
+func BenchmarkAllWithASaveForEachName(b *testing.B) {
+	timeOf := func(n int) time.Duration {
+		g, err := guard.New(memstore.New())
+		require.NoError(b, err)
+		names := numberedNames(g, n)
+		runtime.GC()
+		began := time.Now()
+		require.NoError(b, guard.All(b.Context(), names, func(ctx context.Context) error {
+			for _, n := range names {
+				if err := guard.Save(ctx, n, time.Hour, 1); err != nil {
+					return err
+				}
+			}
+			return nil
+		}))
+		return time.Since(began)
+	}
+	var few, many time.Duration
+	for b.Loop() {
+		few += timeOf(1000)
+		many += timeOf(10_000)
+	}
+	b.ReportMetric(float64(many)/float64(few), "10000/1000")
+	b.ReportMetric(float64(many)/float64(b.N*10_000), "ns/name")
 }
 
 type ends chan string

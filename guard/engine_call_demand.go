@@ -40,6 +40,7 @@ func (d *demand) request(owner string) Request {
 		Queue:  d.queues(),
 		Places: g.policy.permits,
 		Keep:   expectsToKeep,
+		Peek:   d.plan.settles != nil,
 		Floor:  g.floors[d.name],
 	}
 }

@@ -87,7 +87,7 @@ func (s *Store) acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 // take asks for a lease, which the scripts grant only if the server has been up for grace seconds.
 func (s *Store) take(ctx context.Context, r guard.Request, grace int64) (guard.Lease, error) {
 	w := s.wakes.find(r.Owner)
-	if w == nil && r.Places == 0 && !s.late.Has(r.Owner) && !s.hot.Has(r.Name) {
+	if w == nil && s.expectsPlainGrant(&r) {
 		res, err := s.call(ctx, &s.access.acquire, r.Name, s.acquireRequest(r, grace))
 		s.remember(&r, res)
 		if err != nil && (r.Queue || !isOutOfMemory(err)) { // else the name may be held, which takes none to find out
@@ -100,6 +100,15 @@ func (s *Store) take(ctx context.Context, r guard.Request, grace int64) (guard.L
 		s.hot.Put(r.Name, struct{}{}, liveness) // the next call goes the right way at once
 	}
 	return s.enter(ctx, r, w, grace)
+}
+
+// expectsPlainGrant reports whether acquire.lua is likely to decide r. That script can only grant a free, exclusive lock to
+// a new owner, and anything else then costs a second round trip.
+func (s *Store) expectsPlainGrant(r *guard.Request) bool {
+	if r.Places > 0 || r.Peek {
+		return false
+	}
+	return !s.late.Has(r.Owner) && !s.hot.Has(r.Name)
 }
 
 // undoHalfDone abandons r if the server may have granted it and then denied a command that comes later: WAIT,

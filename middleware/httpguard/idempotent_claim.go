@@ -220,9 +220,12 @@ func (c *claim) answer(earlier *record) (*response, error) {
 
 // finish stores the outcome, or frees the key if it is nil, and releases the lock. During an outage
 // that outlives the request, because withholding the response would only make the client repeat it.
+//
+// Once an answer is stored, finish does not wait for the release, since repeats are answered without the lock.
 func (c *claim) finish(outcome *record) {
 	done := make(chan struct{})
 	go func() {
+		defer c.release() // Shutdown and Close wait for the lock itself.
 		defer close(done)
 		defer c.done()
 		if err := c.persist(outcome); err != nil {
@@ -238,6 +241,7 @@ func (c *claim) finish(outcome *record) {
 	}
 }
 
+// persist writes the outcome. It releases the lock, unless its first attempt has stored an answer.
 func (c *claim) persist(outcome *record) error {
 	ctx, cancel := context.WithTimeout(c.ctx, persistFor)
 	defer cancel()
@@ -247,6 +251,9 @@ func (c *claim) persist(outcome *record) error {
 	})
 	defer stop()
 	err := c.write(held, outcome)
+	if err == nil && outcome.hasAnswer() {
+		return nil
+	}
 	c.release()
 	for err != nil && !hopeless(err) && ctx.Err() == nil {
 		time.Sleep(storeWait / 8)
@@ -268,5 +275,5 @@ func (c *claim) write(ctx context.Context, outcome *record) error {
 	return guard.Save(ctx, c.name, c.keep, outcome)
 }
 
-// release ignores a lost lease, since the store has checked it with each write.
+// release ignores a lost lease, since the store has checked it with each write. It may be called again.
 func (c *claim) release() { _ = c.lock.Release() }

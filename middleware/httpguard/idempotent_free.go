@@ -1,7 +1,9 @@
 package httpguard
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -61,7 +63,20 @@ func FreeKey(ctx context.Context, locks *guard.Guard, key string, caller ...stri
 	if err != nil {
 		return false, fmt.Errorf("%w: FreeKey: %s", guard.ErrInvalid, err.Error())
 	}
-	name := locks.With(guard.RunToCompletion(0)).Name(parts...).Wait(0) // No function of the user's runs here.
+	name := locks.With(guard.RunToCompletion(0)).Name(parts...) // No function of the user's runs here.
+	found, err = deleteRecord(ctx, name.Wait(0))
+	if !errors.Is(err, guard.ErrHeld) {
+		return found, err
+	}
+	stored, _, loadErr := guard.Load[record](ctx, name)
+	if loadErr != nil || !stored.hasAnswer() {
+		return false, cmp.Or(loadErr, err)
+	}
+	return deleteRecord(ctx, name.Wait(storeWait)) // The release of the lock follows the response.
+}
+
+// deleteRecord takes the lock of a key, and deletes its record if it has one.
+func deleteRecord(ctx context.Context, name guard.Name) (found bool, err error) {
 	return guard.Value(ctx, name, func(ctx context.Context) (bool, error) {
 		_, found, err := guard.Load[record](ctx, name)
 		if !found {

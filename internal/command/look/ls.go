@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
@@ -80,10 +81,9 @@ func pattern(p string) func(name string) bool {
 
 // lookAtAll returns those that are still taken.
 func (c *command) lookAtAll(ctx context.Context, names []string) ([]lock, error) {
-	const maxAskers = 16
 	locks := make([]lock, len(names))
 	askers, asking := errgroup.WithContext(ctx)
-	askers.SetLimit(maxAskers)
+	askers.SetLimit(c.namesAtOnce())
 	for i := 0; i < len(names) && asking.Err() == nil; i++ {
 		askers.Go(func() (err error) {
 			locks[i], err = c.look(asking, names[i])
@@ -94,6 +94,15 @@ func (c *command) lookAtAll(ctx context.Context, names []string) ([]lock, error)
 		return nil, err
 	}
 	return slices.DeleteFunc(locks, func(l lock) bool { return len(l.holders) == 0 }), context.Cause(ctx)
+}
+
+// namesAtOnce returns how many names are looked at concurrently. Requests to one Redis share round trips. On other stores
+// they would queue for a connection, and on a slow link reach their time limit there.
+func (c *command) namesAtOnce() int {
+	if _, isRedis := guard.As[*redisstore.Store](c.backend); isRedis {
+		return 256
+	}
+	return 16
 }
 
 // table writes a line for each holder; texts stand left, numbers right.
