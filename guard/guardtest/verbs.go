@@ -40,6 +40,8 @@ func Verbs(t *testing.T, c Config) {
 		{"Holder returns nobody during a cool-down", scenario.findsNobodyInCoolDown},
 		{"WatchHolder yields the successor of a dead leader and then nobody", scenario.watchesLeader},
 		{"All follows a dead holder and holds every name", scenario.holdsAll},
+		{"All of many names excludes calls with some of them", scenario.excludesOverlappingAlls},
+		{"All holds no later name while it waits", scenario.freesLaterNames},
 		{"AtMost and Shared admit several and regain a dead holder's permit", scenario.shares},
 		{"Save leaves a value to the successor of a dead holder", scenario.resumes},
 		{"OncePer runs on one replica even if the job fails", scenario.runsOnce},
@@ -136,22 +138,6 @@ func (s scenario) follows(verb func(context.Context, guard.Name, work) error) {
 	}), errWork)
 	<-dead.Done()
 	assert.ErrorIs(s, context.Cause(dead), guard.ErrLost)
-}
-
-func (s scenario) holdsAll() {
-	names := func(r replica) []guard.Name { return []guard.Name{r.Name(s.name, "second"), r.lock} }
-	dead := s.dies(func(r replica, die work) error { return guard.All(s.ctx, names(r), die) })
-	others := names(s.replica())
-	require.NoError(s, guard.All(s.ctx, names(s.replica()), func(ctx context.Context) error {
-		for _, n := range others {
-			assert.False(s, s.try(n), "two hold one name")
-			assert.Greater(s, fence.For(ctx, n.String()), fence.For(dead, n.String()))
-		}
-		return nil
-	}))
-	for _, n := range others {
-		s.becomesFree(n)
-	}
 }
 
 func (s scenario) shares() {

@@ -105,6 +105,11 @@ func New(on Ground, seed uint64) *Play {
 			p.Guards[i].Period = draw.Pick(r, 0, 2*p.Period, draw.Spread(r, guard.MinTTL, 5*s.begins))
 		}
 	}
+	for i, c := range p.Calls {
+		if c.Verb == All {
+			p.Calls[i].More = draw.Pick(r, 0, 2, 6, 24)
+		}
+	}
 	return p
 }
 

@@ -257,8 +257,9 @@ func (g *game) ownLimit(v *visit) (limit time.Duration, limited bool) {
 	case s.NoWait || v.Verb == Try:
 		limit = tryLimit
 	}
-	if v.Verb == All && limit < forever/2 {
-		limit *= 2
+	waits := time.Duration(2 + v.More) // The limit of All applies to each name.
+	if v.Verb == All && limit < forever/waits {
+		limit *= waits
 	}
 	return limit, limit < forever
 }

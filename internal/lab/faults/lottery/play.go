@@ -93,6 +93,7 @@ type Call struct {
 	Nests       bool // the work asks for the name that it holds
 	Places      int  // of AtMost; 0: it holds the name alone
 	Also        int  // another name, for All
+	More        int  // All also wants this many names that follow Also, so that it requests some early.
 }
 
 // Verb is a function of package guard.

@@ -24,7 +24,13 @@ func (c Call) names() []string {
 	case Remember:
 		return []string{"value/" + names[c.Name]}
 	case All:
-		return slices.Compact([]string{names[c.Name], names[c.Also]})
+		wanted := []string{names[c.Name]}
+		for i := range 1 + c.More {
+			if other := names[(c.Also+i)%len(names)]; other != wanted[0] {
+				wanted = append(wanted, other)
+			}
+		}
+		return wanted
 	case Do, Try, Acquire, Lead:
 	}
 	return []string{names[c.Name]}
@@ -76,7 +82,11 @@ func (g *game) call(v *visit) (err error) {
 			return work(ctx)
 		})
 	case All:
-		return guard.All(v.ctx, []guard.Name{name, g.name(v, names[v.Also])}, work)
+		all := []guard.Name{name} // It is there twice.
+		for _, wanted := range v.names() {
+			all = append(all, g.name(v, wanted))
+		}
+		return guard.All(v.ctx, all, work)
 	case Acquire:
 		held, err := guard.Acquire(v.ctx, name)
 		if err != nil {
