@@ -155,6 +155,55 @@ func TestReplicasShareOneWaitPerBatch(t *testing.T) {
 	}
 }
 
+func TestAllWorksOnlyOnceTheReplicaHasEveryName(t *testing.T) {
+	t.Parallel()
+	primary, replica := replicatedPair(t)
+	g, onReplica := guardOn(t, replicated(t, primary.Client(t, redistest.Unhurried))), replica.Client(t)
+	names, keys := make([]guard.Name, 100), make([]string, 100)
+	for i := range names {
+		names[i] = g.Name(fmt.Sprint("order-", i))
+		keys[i] = leaseKey(names[i].String())
+	}
+	require.NoError(t, guard.All(t.Context(), names, func(ctx context.Context) error {
+		assert.EqualValues(t, len(names), onReplica.Exists(ctx, keys...).Val())
+		return nil
+	}))
+	assert.Zero(t, primary.Client(t).Exists(t.Context(), keys...).Val())
+}
+
+// The primary grants the early requests, but no replica confirms them.
+func TestAllLeavesNothingIfTheReplicaStopsBetweenItsNames(t *testing.T) {
+	t.Parallel()
+	primary, replica := replicatedPair(t)
+	rdb := primary.Client(t, redistest.Unhurried)
+	s := replicated(t, rdb)
+	g := guardOn(t, s, guard.TTL(time.Hour), guard.Wait(time.Second))
+	names, keys := make([]guard.Name, 10), make([]string, 10)
+	for i := range names {
+		names[i] = g.Name(fmt.Sprint("order-", i))
+		keys[i] = leaseKey(names[i].String())
+	}
+	names[0] = names[0].With(guard.Observe(atGrant(func() {
+		redisstore.AwaitReplicasFor(s, 10*time.Millisecond)
+		replica.Freeze()
+	})))
+	require.ErrorIs(t, guard.All(t.Context(), names, unreached(t)), guard.ErrUnavailable)
+	replica.Thaw()
+	eventually(t, "all names are free", func() bool { return rdb.Exists(t.Context(), keys...).Val() == 0 })
+}
+
+// atGrant is an observer that calls itself when a lock is granted.
+type atGrant func()
+
+func (atGrant) Begin(ctx context.Context, _ guard.Call) context.Context { return ctx }
+func (atGrant) End(context.Context, guard.Outcome)                      {}
+
+func (f atGrant) Event(_ context.Context, e guard.Event) {
+	if e.Kind == guard.Granted {
+		f()
+	}
+}
+
 func TestReplicasGrantNothingIfWaitFails(t *testing.T) {
 	t.Parallel()
 	server, admin, rdb := user(t, "~*", "+@all", "-wait")

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -24,7 +25,8 @@ func TestPerformanceStatesTheRoundTripsOfARoute(t *testing.T) {
 	proxy := redistest.NewProxy(t, redistest.Start(t).Addr())
 	store, err := redisstore.New(proxy.Client(t))
 	require.NoError(t, err)
-	locks, err := guard.New(store)
+	var calls openCalls
+	locks, err := guard.New(store, guard.Observe(&calls))
 	require.NoError(t, err)
 	t.Cleanup(func() { assert.NoError(t, locks.Close(context.Background())) })
 
@@ -48,6 +50,7 @@ func TestPerformanceStatesTheRoundTripsOfARoute(t *testing.T) {
 		proxy.ResetCommands()
 		route.ServeHTTP(w, r)
 		require.Equal(t, http.StatusCreated, w.Code)
+		calls.Wait() // A release may follow the response.
 		return [2]string{beforeHandler, sent()}
 	}
 	// A request sends more if it has to connect, or if a busy machine delays a reply until the command is repeated.
@@ -70,6 +73,17 @@ func TestPerformanceStatesTheRoundTripsOfARoute(t *testing.T) {
 	assert.Equal(t, stated["`Idempotent`, a replay"], count(once(pay), "b")) // It repeats the keys of the line above.
 	assert.Equal(t, stated["`Idempotent` and `New` together"], count(once(locked(pay)), "c"))
 }
+
+// openCalls is an observer that counts the calls that have not ended.
+type openCalls struct{ sync.WaitGroup }
+
+func (c *openCalls) Begin(ctx context.Context, _ guard.Call) context.Context {
+	c.Add(1)
+	return ctx
+}
+
+func (c *openCalls) Event(context.Context, guard.Event) {}
+func (c *openCalls) End(context.Context, guard.Outcome) { c.Done() }
 
 func mostFrequent(counts [][2]string) [2]string {
 	seen := map[[2]string]int{}

@@ -67,7 +67,8 @@ var errAborted = errors.New("httpguard: the handler has panicked, or aborted its
 // out of time. It must write its response before it returns. Up to 64 KiB are buffered until then,
 // even after Flush, and the connection cannot be hijacked. The response waits up to 2 s to be
 // stored; after that, storing goes on in the background for a minute, and Shutdown waits for it. Write
-// returns no error when the client has left, so a handler must not stream without end.
+// returns no error when the client has left, so a handler must not stream without end. A stored response does not wait
+// for the release of the key's lock, so the observers may see that call end after the request.
 //
 // guard.RunToCompletion has no effect on Idempotent, whose handler runs under no lock. To let the handler
 // outlast the request's deadline, put [New] with that option after Idempotent.

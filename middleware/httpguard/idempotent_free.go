@@ -52,9 +52,10 @@ func (m *idempotent) freesKey(c *capture, lost bool) bool {
 // value as it was sent, and not its hash.
 //
 // found is false if nothing was stored, which may mean that an argument is wrong. While the first
-// request holds its lock, FreeKey returns guard.ErrHeld and changes nothing. A handler that has lost
-// that lock, by an outage or MaxHold, may still be running, and its response is stored when it
-// arrives unless the key is in use again. A malformed key or an empty caller is a guard.ErrInvalid.
+// request is running, FreeKey returns guard.ErrHeld and changes nothing. Once its response is stored, FreeKey waits
+// up to 2 s for the release of its lock. A handler that has lost that lock, by an outage or MaxHold, may still be
+// running, and its response is stored when it arrives unless the key is in use again.
+// A malformed key or an empty caller is a guard.ErrInvalid.
 func FreeKey(ctx context.Context, locks *guard.Guard, key string, caller ...string) (found bool, err error) {
 	if locks == nil {
 		return false, fmt.Errorf("%w: FreeKey: the guard is nil", guard.ErrInvalid)

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfast-go/holdfast/guard"
-	"github.com/holdfast-go/holdfast/guard/redisstore"
 	"github.com/holdfast-go/holdfast/internal/command/cli"
 )
 
@@ -99,7 +98,7 @@ func (c *command) lookAtAll(ctx context.Context, names []string) ([]lock, error)
 // namesAtOnce returns how many names are looked at concurrently. Requests to one Redis share round trips. On other stores
 // they would queue for a connection, and on a slow link reach their time limit there.
 func (c *command) namesAtOnce() int {
-	if _, isRedis := guard.As[*redisstore.Store](c.backend); isRedis {
+	if c.onOneRedis {
 		return 256
 	}
 	return 16
