@@ -125,6 +125,17 @@ func TestAllHoldsOnlyEarlierNamesWhileItWaits(t *testing.T) {
 	}
 }
 
+func TestAllSharesRoundTripsAgainAfterAWait(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		store := memstore.New()
+		names, began := orderedNames(newGuard(t, farStore(store, halfLinkTrip)), 200), time.Now()
+		lease := rival(t, store, names[20].String(), time.Minute)
+		time.AfterFunc(time.Second, func() { assert.NoError(t, store.Release(t.Context(), lease)) })
+		require.NoError(t, guard.All(t.Context(), names, nothing))
+		assert.Equal(t, time.Second+5*linkTrip, time.Since(began))
+	})
+}
+
 // The other call has begun to wait for the early lease by the time that All reaches its name.
 func TestAllReleasesItsEarlyLeaseForACallOfTheSameProcess(t *testing.T) {
 	bubble(t, func(t *testing.T) {

@@ -109,6 +109,7 @@ func TestAReplayAndTheHandlersOwnReadsAreNoCalls(t *testing.T) {
 		})
 		postPayment(t.Context(), route)
 		postPayment(t.Context(), route)
+		synctest.Wait() // The release follows the response.
 		assert.Equal(t, []string{"lock order Unset outcome=acquired attempts=1"}, tel.traces())
 	})
 }

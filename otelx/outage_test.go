@@ -54,6 +54,7 @@ func TestAnOutageBeforeTheLockOfAKeyIsOnItsSpan(t *testing.T) {
 			replica.store.SetOutage(true)
 			time.AfterFunc(outage, func() { replica.store.SetOutage(false) })
 			require.Equal(t, status, pay(t.Context(), replica.once(http.HandlerFunc(ok))))
+			synctest.Wait() // The release follows the response.
 
 			span := replica.span(t, "lock payment")
 			length, _ := attr(span.Attributes(), "distributed_lock.outage.duration")
