@@ -5,48 +5,53 @@ import (
 	"sync"
 	"time"
 
-	"github.com/holdfast-go/holdfast/guard/internal/renew"
 	"github.com/holdfast-go/holdfast/internal/timers"
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 // This file lets the free names of a group share round trips. While one call sends its own request, the names after it
-// are requested early. The calls still begin in their order, and each takes its early lease in place of a request. A call
-// that gets none asks by itself, so its errors, attempts and waits are those of any other call.
+// are requested early (engine_call_early.go). The calls still begin in their order, and each takes its early lease in place
+// of a request. A call that gets none asks by itself, so its errors, attempts and waits are those of any other call.
 //
 // An early request takes no position at the store, and so overtakes no waiter. All early leases are released when a call
 // has to wait. So a group waits only while it holds earlier names, and two groups cannot block each other.
 
 const (
-	roundGrowth = 16  // A round has at most this many times the names of the one before, since a wait wastes the rest.
+	// A round grows step by step, since a wait wastes the rest of it, and a small one does not show the store's capacity.
+	firstRound  = 16
+	roundGrowth = 6
 	maxRound    = 256 // More requests would only wait at core.acquiring.
+
+	// maxBacklog is for how many round trips the requests of a round may queue for the store or its connections. All other
+	// requests of the process queue behind them.
+	maxBacklog = 6
+
+	// roundLimit is how many round trips a round may last. That leaves room for its backlog, and for opening a connection.
+	roundLimit = 20
+
+	// lastAnswerWait is how long a group that has failed waits for its requests, or two round trips if that is longer. The
+	// others are probably still queued, and would only have to be released.
+	lastAnswerWait = 20 * time.Millisecond
 )
 
 // lookahead has the early requests of a group. Only the caller's goroutine uses it. The zero lookahead has none.
 type lookahead struct {
-	round  *round           // It is nil before the first name, and once it is dropped.
-	offers map[string]offer // It has the early requests by name, until their calls begin.
+	round    *round                   // It is nil before the first name, and once it is dropped.
+	trip     time.Duration            // It is the time of the fastest round since a name was last requested alone.
+	requests map[string]*earlyRequest // It has them by name, until their calls begin.
 
-	ctx     context.Context // It is the parent of all requests, and is nil before the first.
-	cancel  context.CancelFunc
-	senders sync.WaitGroup
+	// These are the parents of all early requests, and of their releases. They are nil before the first.
+	asking, releasing         context.Context
+	stopAsking, stopReleasing context.CancelFunc
+	senders                   sync.WaitGroup
 }
 
 // round is consecutive names that are requested together: the first by its call, and the others early.
 type round struct {
 	began time.Time
 	size  int
-	left  int // The calls of this many names have not begun.
-
-	// These are set if the round has early requests.
-	until time.Time          // The round is dropped then, and no call waits for it any longer.
-	drop  context.CancelFunc // It releases the leases that no call has taken.
-}
-
-// offer is an early request as its call sees it.
-type offer struct {
-	round   *round
-	granted <-chan grant // It is closed once the request has failed, or its lease is taken or released.
+	left  int                // The calls of this many names have not begun.
+	drop  context.CancelFunc // It drops the requests that no call has claimed. It is nil without early requests.
 }
 
 // advance begins the next round if the last is over. The call for next is about to begin, and previous is that of the name
@@ -59,93 +64,88 @@ func (a *lookahead) advance(previous *call, next Name, later []Name) {
 	}
 	a.dropRound()
 	a.round = &round{began: time.Now(), size: 1}
-	if last == nil { // A name that is requested alone shows whether the names are contended, and how fast the store is.
+	if last == nil { // A name that is requested alone shows whether the names are contended, and how far away the store is.
 		return
 	}
+	size := a.sizeAfter(last)
+	limit := max(roundLimit*a.trip, minSilence)
+
 	g := previous.guard.core
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if previous.barred() || g.isInUse(next.name) {
+	if previous.barred() || !next.mayShareRound(limit) {
 		return
 	}
-	early, limit := last.planNext(later, next.earlyLimit())
+	early := later[:min(len(later), size-1)]
+	for i, n := range early {
+		if !n.mayShareRound(limit) {
+			early = early[:i]
+			break
+		}
+	}
 	if len(early) > 0 {
 		a.requestEarly(previous, early, limit)
 	}
 }
 
-// planNext returns the first of names that the round after r requests early, and lowers limit to their [Name.earlyLimit]. At
-// the rate at which the store has answered r, they take less than half that limit. Otherwise a store that answers one
-// request at a time would use up the calls' Wait, or the TTL. Guard.mu is held.
-func (r *round) planNext(names []Name, limit time.Duration) (early []Name, _ time.Duration) {
-	perName := time.Since(r.began) / time.Duration(r.size)
-	size := min(roundGrowth*r.size, maxRound)
-	names = names[:min(len(names), size-1)]
-	for i, n := range names {
-		shortest := min(limit, n.earlyLimit())
-		takesTooLong := time.Duration(i+1)*perName >= shortest/2
-		if takesTooLong || n.guard.isInUse(n.name) {
-			return names[:i], limit
-		}
-		limit = shortest
+// sizeAfter measures a round that has just ended, and returns how many names the next may have.
+func (a *lookahead) sizeAfter(last *round) int {
+	took := time.Since(last.began)
+	if last.size == 1 {
+		a.trip = took
+		return firstRound
 	}
-	return names, limit
+	a.trip = min(a.trip, took)
+	size := min(roundGrowth*last.size, maxRound)
+	backlogPerName := (took - a.trip) / time.Duration(last.size-1)
+	if backlogPerName == 0 {
+		return size
+	}
+	return min(size, 1+int(maxBacklog*a.trip/backlogPerName))
 }
 
-// earlyLimit returns how long an early lease may wait for its call, and the call for that lease. Nothing renews the lease,
-// and the call needs time for a request of its own.
-//
-// It is 0 for a name that may give up at the first refusal. Two groups could each take a name of the other, and both fail.
-func (n Name) earlyLimit() time.Duration {
-	p := &n.guard.policy
-	if p.waitBy != nil {
-		return 0
-	}
-	limit := min(n.guard.health.Limit(tryLimit), p.ttl/3)
-	if wait := n.waits(); wait >= 0 {
-		return min(limit, wait/2)
-	}
-	return limit
+// mayShareRound reports whether n can be part of a round that lasts for limit. Guard.mu is held.
+func (n Name) mayShareRound(limit time.Duration) bool {
+	p, wait := &n.guard.policy, n.waits()
+	mayGiveUpSoon := p.waitBy != nil || 0 <= wait && wait < limit // Two groups could each take a name of the other, and both fail.
+	needsRenewal := p.ttl/3 < limit                               // Nothing renews an early lease.
+	return !mayGiveUpSoon && !needsRenewal && !n.guard.isInUse(n.name)
 }
 
-// requestEarly adds names to the round, and sends their requests. They belong to the trace of the first call that has had
-// any sent, since their own calls have no spans yet. Guard.mu is held.
+// requestEarly adds names to the round, sends their requests, and drops them after limit. Their own calls have no spans yet,
+// so the requests of all rounds get the values of the call before the first. Guard.mu is held.
 func (a *lookahead) requestEarly(previous *call, names []Name, limit time.Duration) {
-	if a.ctx == nil {
-		a.ctx, a.cancel = context.WithCancel(context.WithoutCancel(previous.ctx))
-		a.offers = make(map[string]offer, len(names))
+	if a.asking == nil {
+		a.asking, a.stopAsking = context.WithCancel(context.WithoutCancel(previous.ctx))
+		a.releasing, a.stopReleasing = context.WithCancel(untraced.Context(context.WithoutCancel(previous.ctx)))
+		a.requests = make(map[string]*earlyRequest, len(names))
 	}
-	r := a.round
-	r.size, r.left, r.until = 1+len(names), len(names), r.began.Add(limit)
-	wanted, drop := context.WithDeadline(a.ctx, r.until)
-	r.drop = drop
+	wanted, drop := context.WithTimeout(a.asking, limit)
+	a.round.size, a.round.left, a.round.drop = 1+len(names), len(names), drop
 	for _, n := range names {
-		d := demand{guard: n.guard, name: n.name, ctx: a.ctx, plan: plainLock} // It does not wait, and so takes no position.
-		request, granted := d.request(newOwner()), make(chan grant)
-		a.offers[n.name] = offer{round: r, granted: granted}
+		d := demand{guard: n.guard, name: n.name, ctx: a.asking, plan: plainLock} // It does not wait, and so takes no position.
+		request := d.request(newOwner())
+		ctx, cancel := context.WithCancel(a.asking)
+		e := &earlyRequest{core: n.guard.core, round: a.round, cancel: cancel, granted: make(chan grant), dropped: make(chan struct{})}
+		e.claim = context.AfterFunc(wanted, e.drop)
+		a.requests[n.name] = e
 		a.senders.Add(1)
-		n.guard.backgroundLocked(func() {
+		e.core.backgroundLocked(func() {
 			defer a.senders.Done()
-			defer close(granted)
-			n.guard.acquireEarly(a.ctx, request, granted, wanted.Done())
+			e.send(ctx, a.releasing, request)
 		})
 	}
 }
 
 // take waits for the early lease of name, until ctx ends. If there is none, the name is probably held, so it drops the round.
-// For a request of a dropped round it waits for the release, or the call would be refused by its own group.
 func (a *lookahead) take(ctx context.Context, name string) (got grant, ok bool) {
-	early, requested := a.offers[name]
-	if !requested {
+	e := a.requests[name]
+	if e == nil {
 		return grant{}, false
 	}
-	delete(a.offers, name)
-	select {
-	case got, ok = <-early.granted:
-	case <-timers.After(time.Until(early.round.until)):
-	case <-ctx.Done():
-	}
-	if !ok && early.round == a.round {
+	delete(a.requests, name)
+	got, ok = e.await(ctx)
+	if !ok && e.round == a.round {
 		a.dropRound()
 	}
 	return got, ok
@@ -163,62 +163,16 @@ func (a *lookahead) dropRound() {
 // within. A program may exit as soon as its call has returned.
 func (a *lookahead) close(within time.Duration) (wait func()) {
 	a.dropRound()
-	if a.ctx == nil {
+	if a.asking == nil {
 		return func() {}
 	}
-	late := timers.AfterFunc(within, a.cancel)
+	unanswered := timers.AfterFunc(min(max(2*a.trip, lastAnswerWait), within), a.stopAsking)
+	unreleased := timers.AfterFunc(within, a.stopReleasing)
 	return func() {
 		a.senders.Wait()
-		late.Stop()
-		a.cancel()
-	}
-}
-
-// acquireEarly sends r, and offers the lease on granted until dropped is closed. It releases what no call has taken. That
-// does not cancel the request, which would cost a tombstone, and on some stores a connection. It takes Guard.mu itself.
-func (g *core) acquireEarly(ctx context.Context, r Request, granted chan<- grant, dropped <-chan struct{}) {
-	err := errExited
-	defer func() {
-		if err != nil && mayBeGranted(err) {
-			g.mu.Lock()
-			defer g.mu.Unlock()
-			g.abandonLocked(r, err)
-		}
-	}()
-	asking, cancel := context.WithTimeout(ctx, g.health.Limit(tryLimit))
-	defer cancel()
-	asked := renew.Now()
-	lease, err := g.admit(asking, &r, asked.Time)
-	if err != nil {
-		return
-	}
-	select {
-	case granted <- grant{lease: lease, term: renew.Term{Asked: asked, Until: lease.Until}, asked: r}:
-	case <-dropped:
-		g.releaseEarly(ctx, lease)
-	}
-}
-
-// releaseEarly makes the first attempt to release l itself, since others may be waiting and package undo sends few requests
-// at a time. It takes Guard.mu itself.
-func (g *core) releaseEarly(ctx context.Context, l Lease) {
-	began, err := time.Now(), errExited
-	defer func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		g.settleRelease(&l, began, err)
-	}()
-	ctx, cancel := context.WithTimeout(untraced.Context(ctx), g.health.Limit(tryLimit))
-	defer cancel()
-	admitted := g.releasing.Enter() || g.releasing.Await(ctx, time.Time{})
-	if !admitted {
-		return
-	}
-	var trip time.Duration // It stays 0 without an answer.
-	defer func() { g.releasing.Leave(trip, l.TTL, trip == 0 && ctx.Err() != nil) }()
-	sent := time.Now()
-	err = g.store.Release(ctx, l)
-	if released(err) {
-		trip = max(time.Since(sent), 1)
+		unanswered.Stop()
+		unreleased.Stop()
+		a.stopAsking()
+		a.stopReleasing()
 	}
 }

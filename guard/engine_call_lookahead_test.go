@@ -85,8 +85,8 @@ func TestFreeNamesOfAllShareRoundTrips(t *testing.T) {
 		{names: 100, trips: 4},
 		{names: 100, trips: 4, opts: []guard.Option{guard.Wait(time.Second)}},
 		{names: 100, trips: 4, opts: []guard.Option{guard.Shared()}},
-		{names: 1000, trips: 9},
-		{names: 10_000, trips: 47},
+		{names: 1000, trips: 10},
+		{names: 10_000, trips: 50}, // The releases take about six.
 	} {
 		bubble(t, func(t *testing.T) {
 			link := farStore(memstore.New(), halfLinkTrip)
@@ -100,11 +100,11 @@ func TestFreeNamesOfAllShareRoundTrips(t *testing.T) {
 
 func TestAllSharesRoundTripsOnASlowLinkToo(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		const trip = 600 * time.Millisecond
+		const trip = 400 * time.Millisecond
 		g := newGuard(t, farStore(memstore.New(), func() time.Duration { return trip / 2 }))
 		began := time.Now()
 		require.NoError(t, guard.All(t.Context(), orderedNames(g, 100), nothing))
-		assert.LessOrEqual(t, time.Since(began), 10*trip)
+		assert.Equal(t, 4*trip, time.Since(began))
 	})
 }
 
@@ -132,7 +132,7 @@ func TestAllSharesRoundTripsAgainAfterAWait(t *testing.T) {
 		lease := rival(t, store, names[20].String(), time.Minute)
 		time.AfterFunc(time.Second, func() { assert.NoError(t, store.Release(t.Context(), lease)) })
 		require.NoError(t, guard.All(t.Context(), names, nothing))
-		assert.Equal(t, time.Second+5*linkTrip, time.Since(began))
+		assert.Equal(t, time.Second+6*linkTrip, time.Since(began))
 	})
 }
 
@@ -181,7 +181,7 @@ func TestAllAsksEarlyNeitherForANameInUseNorWithAPosition(t *testing.T) {
 
 // Each call begins with a name of its own, so they ask for the common ones at the same time.
 func TestOneOfTwoAllsThatGiveUpAtOnceWins(t *testing.T) {
-	for _, givesUp := range []guard.Option{guard.NoWait(), guard.WaitBy(retry.Constant(time.Second).Attempts(1))} {
+	for _, givesUp := range []guard.Option{guard.NoWait(), guard.Wait(3 * linkTrip), guard.WaitBy(retry.Constant(time.Second).Attempts(1))} {
 		bubble(t, func(t *testing.T) {
 			store := memstore.New()
 			var ran atomic.Int32
@@ -194,6 +194,11 @@ func TestOneOfTwoAllsThatGiveUpAtOnceWins(t *testing.T) {
 						time.Sleep(linkTrip / 10)
 					}
 					return send(ctx, r)
+				}
+				release := link.release
+				link.release = func(ctx context.Context, l guard.Lease) error {
+					time.Sleep(10 * linkTrip)
+					return release(ctx, l)
 				}
 				g := newGuard(t, link, givesUp)
 				calls.Go(func() {
@@ -211,41 +216,110 @@ func TestOneOfTwoAllsThatGiveUpAtOnceWins(t *testing.T) {
 	}
 }
 
-func TestARoundFitsTheLimitsOnAStoreThatAnswersOneRequestAtATime(t *testing.T) {
-	for _, limit := range []guard.Option{guard.Wait(10 * linkTrip), guard.TTL(guard.MinTTL)} {
-		bubble(t, func(t *testing.T) {
-			link, busy := newFaults(), make(chan struct{}, 1)
-			link.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
-				busy <- struct{}{}
-				time.Sleep(linkTrip)
-				<-busy
-				return link.Store.Acquire(ctx, r)
+// pooledStore returns a link to store with that many connections, on which a request takes the time that trip returns.
+func pooledStore(store guard.Store, connections int, trip func() time.Duration) *faults {
+	busy := make(chan struct{}, connections)
+	travel := func(ctx context.Context) error {
+		select {
+		case busy <- struct{}{}:
+			time.Sleep(trip())
+			<-busy
+			return nil
+		case <-ctx.Done():
+			return refusedError{ctx.Err()}
+		}
+	}
+	return &faults{
+		Store: store,
+		acquire: func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+			if err := travel(ctx); err != nil {
+				return guard.Lease{}, err
 			}
-			names, began := orderedNames(newGuard(t, link, limit), 500), time.Now()
-			require.NoError(t, guard.All(t.Context(), names, nothing))
-			assert.Equal(t, 500*linkTrip, time.Since(began))
-			assert.EqualValues(t, 500, link.acquires.Load(), "no request is wasted")
+			return store.Acquire(ctx, r)
+		},
+		release: func(ctx context.Context, l guard.Lease) error {
+			if err := travel(ctx); err != nil {
+				return err
+			}
+			return store.Release(ctx, l)
+		},
+	}
+}
+
+// slowTrip is the round trip of a pooledStore.
+const slowTrip = 10 * time.Millisecond
+
+func steady(d time.Duration) func() time.Duration { return func() time.Duration { return d } }
+
+func TestOtherCallsQueueBehindAllForAFewRoundTripsOnly(t *testing.T) {
+	for _, connections := range []int{1, 8, 16, 32} {
+		bubble(t, func(t *testing.T) {
+			link := pooledStore(memstore.New(), connections, steady(slowTrip))
+			g := newGuard(t, link)
+			acquiring, acquired := context.WithCancel(t.Context())
+			var other sync.WaitGroup
+			other.Go(func() {
+				for acquiring.Err() == nil {
+					began := time.Now()
+					lock, err := guard.Acquire(t.Context(), g.Name("other"))
+					if assert.NoError(t, err) {
+						assert.LessOrEqual(t, time.Since(began), 17*slowTrip, "%d connections", connections)
+						assert.NoError(t, lock.Release())
+					}
+				}
+			})
+			require.NoError(t, guard.All(t.Context(), orderedNames(g, 600), func(context.Context) error {
+				acquired()
+				other.Wait()
+				return nil
+			}))
+			require.NoError(t, g.Close(t.Context()))
 		})
 	}
 }
 
-// An early request may have to open a connection, while the call's own finds an idle one.
-func TestASlowEarlyRequestLeavesItsCallTimeToAskByItself(t *testing.T) {
+// An early request may have to open a connection, while the call's own would find an idle one.
+func TestNamesWithAWaitOfAFewRoundTripsAreRequestedOneAtATime(t *testing.T) {
+	for trip, wait := range map[time.Duration]time.Duration{linkTrip: 200 * time.Millisecond, 10 * slowTrip: time.Second} {
+		bubble(t, func(t *testing.T) {
+			g, began := newGuard(t, farStore(memstore.New(), steady(trip/2)), guard.Wait(wait)), time.Now()
+			require.NoError(t, guard.All(t.Context(), orderedNames(g, 10), nothing))
+			assert.Equal(t, 11*trip, time.Since(began))
+		})
+	}
+}
+
+// The rest of the Wait is for the backlog of the round, which is up to 12 round trips here.
+func TestAllOutlastsAPauseOfTheStoreWithinItsWait(t *testing.T) {
+	for from := slowTrip; from < 20*slowTrip; from += slowTrip {
+		bubble(t, func(t *testing.T) {
+			pause := time.Now().Add(from)
+			link := pooledStore(memstore.New(), 8, func() time.Duration {
+				if time.Now().Before(pause) {
+					return slowTrip
+				}
+				return max(slowTrip, time.Until(pause.Add(850*time.Millisecond)))
+			})
+			assert.NoError(t, guard.All(t.Context(), orderedNames(newGuard(t, link, guard.Wait(time.Second)), 300), nothing))
+		})
+	}
+}
+
+func TestAllCancelsItsQueuedRequestsAtItsDeadline(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		store := memstore.New()
-		link := farStore(store, halfLinkTrip)
-		firstRequestFor(link, "10005", func(ctx context.Context, _ func() (guard.Lease, error)) (guard.Lease, error) {
-			return guard.Lease{}, hang(ctx)
-		})
-		g := newGuard(t, link, guard.Wait(200*time.Millisecond))
-		require.NoError(t, guard.All(t.Context(), orderedNames(g, 10), nothing))
+		g, began := newGuard(t, pooledStore(store, 8, steady(slowTrip))), time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), 5*slowTrip)
+		defer cancel()
+		require.ErrorIs(t, guard.All(ctx, orderedNames(g, 300), nothing), context.DeadlineExceeded)
+		assert.LessOrEqual(t, time.Since(began), 17*slowTrip, "it releases about 60 names, 8 at a time")
 		require.NoError(t, g.Close(t.Context()))
 		assert.Empty(t, takenNames(t, store))
 	})
 }
 
 func TestLaterNamesAreReleasedWhileARequestOfAllIsNotAnswered(t *testing.T) {
-	for _, ttl := range []time.Duration{time.Minute, 300 * time.Millisecond} {
+	for _, ttl := range []time.Duration{time.Minute, 300 * time.Millisecond} { // The second is too short for early requests.
 		bubble(t, func(t *testing.T) {
 			store := memstore.New()
 			link := farStore(store, halfLinkTrip)
@@ -256,7 +330,7 @@ func TestLaterNamesAreReleasedWhileARequestOfAllIsNotAnswered(t *testing.T) {
 			go func() {
 				returned <- guard.All(t.Context(), orderedNames(newGuard(t, link, guard.TTL(ttl)), 10), nothing)
 			}()
-			time.Sleep(min(ttl/3, time.Second) + 3*linkTrip)
+			time.Sleep(min(ttl/3, 250*time.Millisecond) + 3*linkTrip)
 			assert.Equal(t, []string{"10000"}, takenNames(t, store))
 			require.NoError(t, <-returned)
 		})
@@ -280,7 +354,7 @@ func TestAllRecoversFromAnEarlyGrantWhoseAnswerIsLost(t *testing.T) {
 				})
 				g, began := newGuard(t, link, guard.TTL(time.Hour)), time.Now()
 				require.NoError(t, guard.All(t.Context(), orderedNames(g, 10), nothing))
-				assert.Less(t, time.Since(began), time.Second+10*linkTrip)
+				assert.Less(t, time.Since(began), 12*time.Second, "any request may go unanswered for 10 s")
 				assert.Empty(t, takenNames(t, store))
 				require.NoError(t, g.Close(t.Context()))
 			})
@@ -332,7 +406,7 @@ func TestAllReturnsOnceItsEarlyLeasesAreReleased(t *testing.T) {
 		store := memstore.New()
 		link := farStore(store, halfLinkTrip)
 		firstRequestFor(link, "10009", func(_ context.Context, send func() (guard.Lease, error)) (guard.Lease, error) {
-			defer time.Sleep(10 * linkTrip)
+			defer time.Sleep(5 * linkTrip)
 			return send()
 		})
 		g := newGuard(t, link)
@@ -354,20 +428,24 @@ func (cancelling) Begin(ctx context.Context, _ guard.Call) context.Context {
 
 func (cancelling) End(context.Context, guard.Outcome) {}
 
-func TestEarlyRequestsDelayAllByItsReleaseLimitAtMost(t *testing.T) {
+func TestEarlyLeasesDelayAllByItsReleaseLimitAtMost(t *testing.T) {
 	for _, within := range []time.Duration{0, 50 * time.Millisecond} {
 		bubble(t, func(t *testing.T) {
 			store := memstore.New()
 			link := farStore(store, halfLinkTrip)
-			firstRequestFor(link, "10005", func(ctx context.Context, send func() (guard.Lease, error)) (guard.Lease, error) {
-				_, _ = send()
-				return guard.Lease{}, hang(ctx)
-			})
+			var met atomic.Bool
+			send := link.release
+			link.release = func(ctx context.Context, l guard.Lease) error {
+				if l.Name == "10009" && met.CompareAndSwap(false, true) {
+					return hang(ctx)
+				}
+				return send(ctx, l)
+			}
 			g, began := newGuard(t, link, guard.ReleaseWithin(within)), time.Now()
-			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-			defer cancel()
-			require.ErrorIs(t, guard.All(ctx, orderedNames(g, 10), nothing), context.DeadlineExceeded)
-			assert.LessOrEqual(t, time.Since(began), 100*time.Millisecond+within+2*linkTrip)
+			names := orderedNames(g, 10)
+			names[4] = names[4].With(guard.Observe(cancelling{}))
+			require.ErrorIs(t, guard.All(t.Context(), names, nothing), context.Canceled)
+			assert.LessOrEqual(t, time.Since(began), within+3*linkTrip)
 			require.NoError(t, g.Close(t.Context()))
 			assert.Empty(t, takenNames(t, store))
 		})
