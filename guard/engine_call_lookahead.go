@@ -22,9 +22,10 @@ const (
 	roundGrowth = 6
 	maxRound    = 256 // More requests would only wait at core.acquiring.
 
-	// maxBacklog is for how many round trips the requests of a round may queue for the store or its connections. All other
-	// requests of the process queue behind them.
-	maxBacklog = 6
+	// A round may take usualTrips without any backlog, since a store that batches requests sends the first few alone. Beyond
+	// that it should take maxBacklog round trips at most, because all other requests of the process queue behind it.
+	usualTrips = 3
+	maxBacklog = 4
 
 	// roundLimit is how many round trips a round may last. That leaves room for its backlog, and for opening a connection.
 	roundLimit = 20
@@ -97,8 +98,8 @@ func (a *lookahead) sizeAfter(last *round) int {
 	}
 	a.trip = min(a.trip, took)
 	size := min(roundGrowth*last.size, maxRound)
-	backlogPerName := (took - a.trip) / time.Duration(last.size-1)
-	if backlogPerName == 0 {
+	backlogPerName := (took - usualTrips*a.trip) / time.Duration(last.size-1)
+	if backlogPerName <= 0 {
 		return size
 	}
 	return min(size, 1+int(maxBacklog*a.trip/backlogPerName))

@@ -278,6 +278,25 @@ func TestOtherCallsQueueBehindAllForAFewRoundTripsOnly(t *testing.T) {
 	}
 }
 
+// The first request of a burst goes alone, and the others follow in one batch.
+func TestAStoreThatBatchesRequestsGetsFullRounds(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		link := farStore(memstore.New(), halfLinkTrip)
+		var inFlight atomic.Int32
+		send := link.acquire
+		link.acquire = func(ctx context.Context, r guard.Request) (guard.Lease, error) {
+			defer inFlight.Add(-1)
+			if inFlight.Add(1) > 1 {
+				time.Sleep(linkTrip + linkTrip/2)
+			}
+			return send(ctx, r)
+		}
+		began := time.Now()
+		require.NoError(t, guard.All(t.Context(), orderedNames(newGuard(t, link), 100), nothing))
+		assert.Equal(t, 7*linkTrip, time.Since(began))
+	})
+}
+
 // An early request may have to open a connection, while the call's own would find an idle one.
 func TestNamesWithAWaitOfAFewRoundTripsAreRequestedOneAtATime(t *testing.T) {
 	for trip, wait := range map[time.Duration]time.Duration{linkTrip: 200 * time.Millisecond, 10 * slowTrip: time.Second} {

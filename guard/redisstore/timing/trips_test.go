@@ -20,7 +20,7 @@ import (
 // medianRoundTrips returns the usual round trips of f. A call that has to open a connection takes more.
 func medianRoundTrips(t *testing.T, meter *link.Meter, f func()) int {
 	t.Helper()
-	trips := make([]int, 15)
+	trips := make([]int, 25)
 	for i := range trips {
 		trips[i] = meter.RoundTrips(f)
 	}
