@@ -219,7 +219,7 @@ func TestOneOfTwoAllsThatGiveUpAtOnceWins(t *testing.T) {
 // pooledStore returns a link to store with that many connections, on which a request takes the time that trip returns.
 func pooledStore(store guard.Store, connections int, trip func() time.Duration) *faults {
 	busy := make(chan struct{}, connections)
-	travel := func(ctx context.Context) error {
+	return behind(store, func(ctx context.Context) error {
 		select {
 		case busy <- struct{}{}:
 			time.Sleep(trip())
@@ -228,33 +228,16 @@ func pooledStore(store guard.Store, connections int, trip func() time.Duration) 
 		case <-ctx.Done():
 			return refusedError{ctx.Err()}
 		}
-	}
-	return &faults{
-		Store: store,
-		acquire: func(ctx context.Context, r guard.Request) (guard.Lease, error) {
-			if err := travel(ctx); err != nil {
-				return guard.Lease{}, err
-			}
-			return store.Acquire(ctx, r)
-		},
-		release: func(ctx context.Context, l guard.Lease) error {
-			if err := travel(ctx); err != nil {
-				return err
-			}
-			return store.Release(ctx, l)
-		},
-	}
+	})
 }
 
 // slowTrip is the round trip of a pooledStore.
 const slowTrip = 10 * time.Millisecond
 
-func steady(d time.Duration) func() time.Duration { return func() time.Duration { return d } }
-
 func TestOtherCallsQueueBehindAllForAFewRoundTripsOnly(t *testing.T) {
 	for _, connections := range []int{1, 8, 16, 32} {
 		bubble(t, func(t *testing.T) {
-			link := pooledStore(memstore.New(), connections, steady(slowTrip))
+			link := pooledStore(memstore.New(), connections, always(slowTrip))
 			g := newGuard(t, link)
 			acquiring, acquired := context.WithCancel(t.Context())
 			var other sync.WaitGroup
@@ -301,7 +284,7 @@ func TestAStoreThatBatchesRequestsGetsFullRounds(t *testing.T) {
 func TestNamesWithAWaitOfAFewRoundTripsAreRequestedOneAtATime(t *testing.T) {
 	for trip, wait := range map[time.Duration]time.Duration{linkTrip: 200 * time.Millisecond, 10 * slowTrip: time.Second} {
 		bubble(t, func(t *testing.T) {
-			g, began := newGuard(t, farStore(memstore.New(), steady(trip/2)), guard.Wait(wait)), time.Now()
+			g, began := newGuard(t, farStore(memstore.New(), always(trip/2)), guard.Wait(wait)), time.Now()
 			require.NoError(t, guard.All(t.Context(), orderedNames(g, 10), nothing))
 			assert.Equal(t, 11*trip, time.Since(began))
 		})
@@ -327,7 +310,7 @@ func TestAllOutlastsAPauseOfTheStoreWithinItsWait(t *testing.T) {
 func TestAllCancelsItsQueuedRequestsAtItsDeadline(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		store := memstore.New()
-		g, began := newGuard(t, pooledStore(store, 8, steady(slowTrip))), time.Now()
+		g, began := newGuard(t, pooledStore(store, 8, always(slowTrip))), time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), 5*slowTrip)
 		defer cancel()
 		require.ErrorIs(t, guard.All(ctx, orderedNames(g, 300), nothing), context.DeadlineExceeded)

@@ -83,14 +83,18 @@ func delayed(wait func()) *faults {
 
 // acrossLink returns a healthy store whose acquisitions and releases each take the time that trip returns.
 func acrossLink(store guard.Store, trip func() time.Duration) *faults {
-	travel := func(ctx context.Context) error {
+	return behind(store, func(ctx context.Context) error {
 		select {
 		case <-time.After(trip()):
 			return nil
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}
+	})
+}
+
+// behind returns a store whose acquisitions and releases arrive once travel has returned, unless that fails.
+func behind(store guard.Store, travel func(context.Context) error) *faults {
 	return &faults{
 		Store: store,
 		acquire: func(ctx context.Context, r guard.Request) (guard.Lease, error) {
