@@ -3,6 +3,7 @@ package guard_test
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -169,10 +170,7 @@ func TestAllAsksEarlyNeitherForANameInUseNorWithAPosition(t *testing.T) {
 		returned := make(chan error)
 		go func() { returned <- guard.All(t.Context(), names, nothing) }()
 		time.Sleep(time.Second)
-		asked := map[any]any{}
-		for name, queue := range queues.Range {
-			asked[name] = queue
-		}
+		asked := maps.Collect(queues.Range)
 		assert.Equal(t, map[any]any{"10000": true, "10001": true, "10002": false, "10003": false, "10004": false}, asked)
 		require.NoError(t, lock.Release())
 		require.NoError(t, <-returned)
@@ -328,10 +326,8 @@ func TestLaterNamesAreReleasedWhileARequestOfAllIsNotAnswered(t *testing.T) {
 			firstRequestFor(link, "10001", func(ctx context.Context, _ func() (guard.Lease, error)) (guard.Lease, error) {
 				return guard.Lease{}, hang(ctx)
 			})
-			returned := make(chan error)
-			go func() {
-				returned <- guard.All(t.Context(), orderedNames(newGuard(t, link, guard.TTL(ttl)), 10), nothing)
-			}()
+			names, returned := orderedNames(newGuard(t, link, guard.TTL(ttl)), 10), make(chan error)
+			go func() { returned <- guard.All(t.Context(), names, nothing) }()
 			time.Sleep(min(ttl/3, 250*time.Millisecond) + 3*linkTrip)
 			assert.Equal(t, []string{"10000"}, takenNames(t, store))
 			require.NoError(t, <-returned)
