@@ -107,7 +107,11 @@ func New(on Ground, seed uint64) *Play {
 	}
 	for i, c := range p.Calls {
 		if c.Verb == All {
-			p.Calls[i].More = draw.Pick(r, 0, 2, 6, 24)
+			more := draw.Pick(r, 0, 2, 6, 24)
+			p.Calls[i].More = more
+			if on == Memory { // A play's real time goes by its renewals, of which each name has its own.
+				p.Calls[i].Works = c.Works * 2 / time.Duration(2+more)
+			}
 		}
 	}
 	return p
