@@ -27,10 +27,10 @@ type subscription struct {
 	wakes *wakes
 	node  string // "" if there is only one
 	name  string
-	ps    *redis.PubSub
 
 	// wakes.mu
-	heard  bool // it was confirmed, and has not broken since
+	ps     *redis.PubSub // It is nil at first. Only run's goroutine sets it, and may read it without the mutex.
+	heard  bool          // it was confirmed, and has not broken since
 	users  int
 	idle   time.Time   // when the last one left
 	timer  *time.Timer // looks whether that is long enough
@@ -52,9 +52,7 @@ func (ws *wakes) subscribe(name string) *subscription {
 	case s != nil && time.Since(s.denied) < deniedFor:
 		return nil
 	}
-	channel := ws.channel(ws.engine.lanes.Tag(node))
-	defer storekit.Recover(lane.Panicked, new(error)) // The result is nil then, and the waiter polls.
-	s = &subscription{wakes: ws, node: node, name: channel, ps: ws.engine.lanes.Subscription(channel), idle: time.Now()}
+	s = &subscription{wakes: ws, node: node, name: ws.channel(ws.engine.lanes.Tag(node)), idle: time.Now()}
 	s.timer = timers.AfterFunc(idleCheck, s.closeIdle)
 	ws.subs[node] = s
 	go func() {
@@ -91,7 +89,9 @@ func (s *subscription) closeLocked() {
 	if s.wakes.subs[s.node] == s && s.denied.IsZero() {
 		delete(s.wakes.subs, s.node)
 	}
-	go func() { _ = storekit.Call(lane.Panicked, s.ps.Close) }() // ends run; it waits for a connection being set up, which nobody else must
+	if s.ps != nil {
+		go func() { _ = storekit.Call(lane.Panicked, s.ps.Close) }() // ends run; it waits for a connection being set up, which nobody else must
+	}
 }
 
 // subscribing is the context of the calls that can open a connection.
@@ -101,7 +101,7 @@ var subscribing = lane.ForSubscription(background)
 func (s *subscription) run() {
 	pinged := false
 	pause := 10 * time.Millisecond
-	err := s.ps.Subscribe(subscribing, s.name)
+	err := s.open()
 	for {
 		var msg any
 		if err == nil {
@@ -143,17 +143,24 @@ func (s *subscription) reconnect(cause error) error {
 		return nil
 	}
 	_ = s.ps.Close() // It may be closed already.
-	s.replace()
-	return s.ps.Subscribe(subscribing, s.name)
+	return s.open()
 }
 
-// replace defers its unlock, since deny needs the mutex after a panic of the client.
-func (s *subscription) replace() {
+// open subscribes through a new PubSub, unless s is closed. Making one can wait for a lock of the client, so that must
+// happen neither on a caller's goroutine nor under the mutex.
+func (s *subscription) open() error {
+	ps := s.wakes.engine.lanes.Subscription(s.name)
 	s.wakes.mu.Lock()
-	defer s.wakes.mu.Unlock()
-	if !s.closed {
-		s.ps = s.wakes.engine.lanes.Subscription(s.name)
+	closed := s.closed
+	if !closed {
+		s.ps = ps
 	}
+	s.wakes.mu.Unlock()
+	if closed {
+		_ = ps.Close() // It has no connection yet.
+		return redis.ErrClosed
+	}
+	return ps.Subscribe(subscribing, s.name)
 }
 
 // denied reports whether a server has refused its latest subscription.

@@ -121,7 +121,11 @@ func TestFaultsOfTheClient(t *testing.T) {
 		p.Faults.PanicAt("Subscribe")
 		r := clienttest.Request()
 		r.Queue = true
-		require.NotPanics(t, func() { assert.Nil(t, refused(t, p.Faulty, r).Wake) })
+		if wake := refused(t, p.Faulty, r).Wake; wake != nil { // The subscription is made in the background.
+			p.Faults.AwaitPanic(t)
+			<-wake
+		}
+		eventually(t, "the waiter has to poll", func() bool { return refused(t, p.Faulty, r).Wake == nil })
 	})
 	run("an idle subscription outlives a panic of PoolStats", true, func(t *testing.T, p clienttest.Pair) {
 		acquire(t, p.Healthy, clienttest.Request())
