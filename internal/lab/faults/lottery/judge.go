@@ -83,7 +83,11 @@ func (g *game) refusedLocked(v *visit) {
 		}
 	case "unavailable":
 		told := strings.Contains(v.err.Error(), client.ErrHook.Error()) || g.Service.Grace && g.setBackLocked()
-		if !told && !troubled && min(limit, s.TTL) > slack {
+		forAnswer := limit
+		if v.Verb == All && limited { // Its further names give the store no more time for any one answer.
+			forAnswer = limit / time.Duration(2+v.More) * 2
+		}
+		if !told && !troubled && min(forAnswer, s.TTL) > slack {
 			g.wrongLocked("unavailable though nothing was wrong", "%v: %v", v, v.err)
 		}
 		if panicked := strings.Contains(v.err.Error(), "panic:"); !limited && !panicked && v.Verb != All && !g.slowLocked() && v.back.Sub(g.aloneLocked(v)) > g.noticeLocked()+downFor+releaseLimit+slack {
