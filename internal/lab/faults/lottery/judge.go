@@ -261,9 +261,9 @@ func (g *game) ownLimit(v *visit) (limit time.Duration, limited bool) {
 	case s.NoWait || v.Verb == Try:
 		limit = tryLimit
 	}
-	waits := time.Duration(2 + v.More) // The limit of All applies to each name.
-	if v.Verb == All && limit < forever/waits {
-		limit *= waits
+	waits := 2 + v.More // The limit of All applies to each name.
+	if v.Verb == All && limit < forever/time.Duration(waits) {
+		limit *= time.Duration(waits)
 	}
 	return limit, limit < forever
 }
