@@ -113,3 +113,21 @@ func TestOnlyAnSQLServerThatMayNotAnswerIsAllowedGoroutinesForEachNameAndGuard(t
 		assert.Equal(t, tc.perName*len(names)+spare*guards, g.allowedGoroutinesLocked(0), "%s with %q", tc.on, tc.faults)
 	}
 }
+
+func TestOnlyTheFurtherNamesOfAnAllMayStillBeReleasedJustAfterItsReturn(t *testing.T) {
+	for name, tc := range map[string]struct {
+		more   int
+		behind bool
+		ago    time.Duration
+		want   int
+	}{
+		"releases in the background": {more: 24, behind: true, want: 24},
+		"a second later":             {more: 24, behind: true, ago: time.Second},
+		"releases before the return": {more: 24},
+		"two names":                  {behind: true},
+	} {
+		g, now := newGame(&Play{On: MySQL, Guards: []Settings{{Behind: tc.behind}}}, &memory{}), time.Now()
+		g.visits = []*visit{{Call: &Call{Verb: All, More: tc.more}, back: now.Add(-tc.ago)}}
+		assert.Equal(t, tc.want, g.runningLocked(now), name)
+	}
+}

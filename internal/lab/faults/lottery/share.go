@@ -24,8 +24,9 @@ type Share struct {
 
 const sayEvery = 10 * time.Second
 
-// side is how many plays go on at a time for each CPU. On servers they mostly wait.
-var side = map[Ground]int{Memory: 1, Redis: 8, Postgres: 2, Etcd: 4, MySQL: 2, MariaDB: 2, Kubernetes: 2, ZooKeeper: 1}
+// side is how many plays go on at a time for each CPU. On servers they mostly wait. With more, the CPUs are saturated, and a late
+// answer looks like an outage.
+var side = map[Ground]int{Memory: 1, Redis: 4, Postgres: 2, Etcd: 4, MySQL: 2, MariaDB: 2, Kubernetes: 2, ZooKeeper: 1}
 
 // missing is what this machine lacks for plays on a ground.
 func missing(on Ground) error {
