@@ -17,6 +17,7 @@ import (
 const (
 	tryLimit     = time.Second      // for a call that does not wait
 	downFor      = 30 * time.Second // for one without any limit, if the service does not answer
+	delayLimit   = 5 * time.Second  // It replaces tryLimit once Redis has answered that it delays its grants.
 	releaseLimit = 2 * time.Second  // ReleaseWithin, unless it was set
 	silenceLimit = 2 * time.Second  // Close goes on releasing until the store has been silent for so long.
 	releasePause = time.Second      // It lies between two attempts at a release in the background, at most.
@@ -260,6 +261,9 @@ func (g *game) ownLimit(v *visit) (limit time.Duration, limited bool) {
 		}
 	case s.NoWait || v.Verb == Try:
 		limit = tryLimit
+		if g.leases[v.Guard].delayedBetween(v.asked, v.back) {
+			limit = delayLimit
+		}
 	}
 	waits := 2 + v.More // The limit of All applies to each name.
 	if v.Verb == All && limit < forever/time.Duration(waits) {

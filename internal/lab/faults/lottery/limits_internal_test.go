@@ -131,3 +131,28 @@ func TestOnlyTheFurtherNamesOfAnAllMayStillBeReleasedJustAfterItsReturn(t *testi
 		assert.Equal(t, tc.want, g.runningLocked(now), name)
 	}
 }
+
+type delayError struct{ delayed bool }
+
+func (delayError) Error() string   { return "the store cannot grant" }
+func (e delayError) Delayed() bool { return e.delayed }
+
+func TestOnlyADelayThatItsOwnStoreAnnouncesDuringATryGivesItMoreTime(t *testing.T) {
+	for name, tc := range map[string]struct {
+		answer error
+		guard  int
+		asked  time.Duration // It counts from the answer.
+		want   time.Duration
+	}{
+		"a delay":                  {answer: delayError{true}, asked: -time.Second, want: 5 * time.Second},
+		"a delay before the call":  {answer: delayError{true}, asked: time.Second, want: time.Second},
+		"a delay of another Guard": {answer: delayError{true}, guard: 1, asked: -time.Second, want: time.Second},
+		"another failure":          {answer: delayError{false}, asked: -time.Second, want: time.Second},
+	} {
+		g := partitioned(time.Millisecond)
+		g.leases[tc.guard].noteDelay(tc.answer)
+		now := time.Now()
+		limit, _ := g.ownLimit(&visit{Call: &Call{Verb: Try}, asked: now.Add(tc.asked), back: now.Add(time.Minute)})
+		assert.Equal(t, tc.want, limit, name)
+	}
+}
