@@ -32,6 +32,23 @@ func TestAllOutlastsAPauseOfTheStoreWithinItsWait(t *testing.T) {
 	}
 }
 
+func TestASlowEarlyRequestIsNotRepeatedOnceItsCallWaitsForIt(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		link := farStore(memstore.New(), halfLinkTrip)
+		names := orderedNames(newGuard(t, link), 10)
+		firstRequestFor(link, names[9].String(), func(ctx context.Context, send func() (guard.Lease, error)) (guard.Lease, error) {
+			select {
+			case <-time.After(3 * time.Second):
+				return send()
+			case <-ctx.Done():
+				return guard.Lease{}, refusedError{ctx.Err()}
+			}
+		})
+		require.NoError(t, guard.All(t.Context(), names, nothing))
+		assert.EqualValues(t, len(names), link.acquires.Load())
+	})
+}
+
 func TestAllCancelsItsQueuedRequestsAtItsDeadline(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		store := memstore.New()
