@@ -59,7 +59,7 @@ func TestEachRequestHasANewNameAndASampledSpanOfItsMiddleware(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			s.web.Close() // It waits for the handlers, which end the spans.
+			s.close() // It waits for the handlers and for the releases that follow them, which end the spans.
 
 			var names []string
 			for _, span := range recorder.Ended() {
