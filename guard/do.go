@@ -52,9 +52,7 @@ func Do(ctx context.Context, n Name, fn func(context.Context) error) error {
 		return invalid("Do: the function is nil")
 	}
 	if _, isHandler := ctx.(*scope.Handler); isHandler {
-		if usual := n.usualSpellings(); usual != nil {
-			return doInAllSpellings(ctx, n, usual, fn)
-		}
+		return allForHandler(ctx, []Name{n}, fn)
 	}
 	return do(ctx, n, n.waits(), plainWork, fn)
 }

@@ -45,7 +45,7 @@ type plan struct {
 func (p *plan) mayOutlastCaller() bool { return !p.endless && p.group == nil }
 
 // holdBeginsAtGrant reports whether [acquire] starts the time of MaxHold.
-func (p *plan) holdBeginsAtGrant() bool { return p.group == nil || !p.group.isOneLock }
+func (p *plan) holdBeginsAtGrant() bool { return p.group == nil || !p.group.isRequest }
 
 // Calls share these plans, which saves each an allocation.
 var (

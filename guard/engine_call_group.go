@@ -25,8 +25,11 @@ type group struct {
 type groupTerms struct {
 	allowance allowance // The work may outlast its caller by this much.
 
-	// isOneLock says that the names are spellings of the last one, and act as its single lock under [Do]. They share
-	// one wait, an overload may pass them over, MaxHold begins with the work, and they are lost together.
+	// isRequest says that the names are those of a handler, and wait as a single lock does under [Do]. They share one
+	// wait, an overload may pass them over, and MaxHold begins with the work.
+	isRequest bool
+
+	// isOneLock says that the names are spellings of the last one, and so are lost together.
 	isOneLock bool
 }
 
@@ -38,7 +41,7 @@ const maxNested = 64
 func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(context.Context) error) (ran bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	together := &plan{expendable: terms.isOneLock}
+	together := &plan{expendable: terms.isRequest}
 	together.group = &group{groupTerms: terms, calls: make(map[string]*call, len(names)), cancel: cancel}
 	together.group.lost, together.group.lose = context.WithCancelCause(context.Background())
 	var calls []*call
@@ -54,7 +57,7 @@ func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(conte
 		}
 	}()
 	for i, n := range names {
-		if terms.isOneLock && len(calls) > 0 {
+		if terms.isRequest && len(calls) > 0 {
 			n = n.sharingWaitWith(calls[0])
 		}
 		together.group.ahead.advance(previous, n, names[i+1:])
@@ -76,10 +79,12 @@ func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(conte
 	if terms.allowance.length > 0 {
 		beginOvertime(terms.allowance, calls...)
 	}
-	if terms.isOneLock {
+	if terms.isRequest {
 		for _, c := range calls {
 			c.limitHold()
 		}
+	}
+	if terms.isOneLock {
 		defer together.group.loseTogether()()
 	}
 	err = fn(last.workContext())
@@ -88,13 +93,18 @@ func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(conte
 }
 
 // sharingWaitWith returns n with what is left of its wait limit since first began. That is at least as long as a healthy
-// store may take, or a grant at the end of the wait would be followed by a false outage.
+// store may take, or a grant at the end of the wait would be followed by a false outage. Once the limit has passed, n does
+// not wait for a holder at all, so that this minimum does not add up over many names.
 func (n Name) sharingWaitWith(first *call) Name {
 	limit := n.waits()
 	if limit < 0 {
 		return n
 	}
-	return n.Wait(max(limit-time.Since(first.began), n.guard.health.Limit(minSilence)))
+	left := limit - time.Since(first.began)
+	if left <= 0 {
+		return n.Wait(0)
+	}
+	return n.Wait(max(left, n.guard.health.Limit(minSilence)))
 }
 
 // loseTogether releases the other leases of g once one is lost, even if the work hangs. So breaking one name frees all.

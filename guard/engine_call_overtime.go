@@ -35,6 +35,21 @@ func (p *policy) allowanceFor(ctx context.Context) allowance {
 	return allowance{length: handlerOvertime, keepsDeadline: handler.KeepsDeadline, withdrawn: handler.Streaming}
 }
 
+// atLeast returns an allowance that cancels the work no sooner than either a or other would.
+func (a allowance) atLeast(other allowance) allowance {
+	switch {
+	case a.length == 0:
+		return other
+	case other.length == 0:
+		return a
+	}
+	both := allowance{length: max(a.length, other.length), keepsDeadline: a.keepsDeadline && other.keepsDeadline}
+	if a.withdrawn == other.withdrawn {
+		both.withdrawn = a.withdrawn
+	}
+	return both
+}
+
 // overtime is the context of work that may outlast its caller. The calls of a group share one.
 type overtime struct {
 	// These do not change after [beginOvertime].

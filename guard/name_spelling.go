@@ -1,8 +1,9 @@
 package guard
 
 import (
-	"context"
+	"cmp"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/holdfast-go/holdfast/internal/spelling"
@@ -14,14 +15,32 @@ import (
 // A handler with an unusual spelling holds the usual one in addition. Replacing its name instead would end the exclusion
 // with the program's other code, which may lock a padded number or an upper-case UUID as it is.
 
-// doInAllSpellings is [Do] for a handler whose lock n has other names in the usual spelling. Those come first,
-// so that the handlers of all spellings wait in one queue.
-func doInAllSpellings(ctx context.Context, n Name, usual []Name, fn func(context.Context) error) error {
-	names, err := inLockOrder(usual)
-	if err != nil {
-		return err
+// inAllSpellings returns names and their usual spellings, in the order in which handlers wait for them. All usual spellings
+// come first, so that the handlers of all spellings of an id wait in one queue. Among themselves they are in the order of [All].
+func inAllSpellings(names []Name) ([]Name, error) {
+	all := slices.Clone(names)
+	for _, n := range names {
+		all = append(all, n.usualSpellings()...)
 	}
-	return holdAll(ctx, append(names, n), groupTerms{allowance: n.guard.policy.allowanceFor(ctx), isOneLock: true}, fn)
+	sorted, err := inLockOrder(all)
+	if err != nil {
+		return nil, err
+	}
+	distance := make(map[string]int, len(sorted))
+	for _, n := range sorted {
+		distance[n.name] = n.distanceFromUsual()
+	}
+	slices.SortStableFunc(sorted, func(a, b Name) int { return cmp.Compare(distance[a.name], distance[b.name]) })
+	return sorted, nil
+}
+
+// distanceFromUsual is 0 for a name that has no other spelling, and otherwise more than that of each of its usual spellings.
+// Those can have one of their own, since 32 decimal digits are both a number and a UUID.
+func (n Name) distanceFromUsual() (distance int) {
+	for _, usual := range n.usualSpellings() {
+		distance = max(distance, usual.distanceFromUsual()+1)
+	}
+	return distance
 }
 
 // usualSpellings returns n with each UUID and each decimal integer in its usual form, for each way to read n. It leaves

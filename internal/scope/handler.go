@@ -2,11 +2,15 @@ package scope
 
 import "context"
 
-// Handler is the context with which a middleware calls guard.Do for the handler of a route or gRPC method. Unless its
-// Guard has guard.RunToCompletion, such work is cancelled only a minute after this context has ended. If its name has an
-// id in an unusual spelling, it also holds the name with the usual one.
+// MaxNames is how many locks one request may name. A client chooses them, and each costs requests to the store.
+const MaxNames = 100
+
+// Handler is the context with which a middleware calls guard.Do or guard.All for the handler of a route or gRPC method.
+// Unless its Guard has guard.RunToCompletion, such work is cancelled only a minute after this context has ended. If a name
+// has an id in an unusual spelling, the work also holds the name with the usual one. The wait limits of all names count
+// from the start of the call, and their guard.MaxHold from the start of the work.
 //
-// Do recognizes the context itself, and none that is derived from it. So the handler's own calls of Do are ordinary ones.
+// Do and All recognize the context itself, and none that is derived from it. So the handler's own calls are ordinary ones.
 type Handler struct {
 	context.Context
 

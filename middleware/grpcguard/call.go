@@ -27,9 +27,9 @@ type call struct {
 // run does work under the lock and returns what the server is to answer. Work that streams ends with its client, and
 // all other work may outlast that.
 func (c call) run(ctx context.Context, req any, streams bool, work func(context.Context) error) error {
-	n, err := c.name(ctx, req)
+	names, err := c.names(ctx, req)
 	if err == nil {
-		err = checkName(n)
+		err = checkNames(names)
 	} else if _, chosen := status.FromError(err); chosen {
 		return withoutLockText(err)
 	}
@@ -43,7 +43,7 @@ func (c call) run(ctx context.Context, req any, streams bool, work func(context.
 	}
 	var ran, mine bool
 	var own, inside error
-	err = guard.Do(caller, n.Wait(c.patience(ctx)), func(ctx context.Context) error {
+	err = guard.All(caller, waitingAtMost(names, c.patience(ctx)), func(ctx context.Context) error {
 		ran = true
 		own = work(ctx)
 		mine = presented(ctx, own)
@@ -66,6 +66,31 @@ func (m methodName) String() string { return string(m) }
 func interruption(ctx context.Context, own error) error {
 	if detached := context.WithoutCancel(ctx); ctx.Err() == nil && guard.Classify(detached, own) == guard.Interrupted {
 		return cmp.Or(guard.Cause(detached), own)
+	}
+	return nil
+}
+
+// waitingAtMost returns a copy of names with that wait limit. The program's function may use its slice again.
+func waitingAtMost(names []guard.Name, wait time.Duration) []guard.Name {
+	limited := make([]guard.Name, len(names))
+	for i, n := range names {
+		limited[i] = n.Wait(wait)
+	}
+	return limited
+}
+
+// checkNames returns an error for too few or too many names, or else for the first bad one.
+func checkNames(names []guard.Name) error {
+	if len(names) == 0 {
+		return lacks("the request names no lock")
+	}
+	if len(names) > scope.MaxNames {
+		return lacks("the request names %d locks, and the limit is %d", len(names), scope.MaxNames)
+	}
+	for _, n := range names {
+		if err := checkName(n); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -29,19 +29,19 @@ func Field(fullMethod string, c *guard.Guard, paths ...string) Rule {
 	}
 	r.needs(c, len(paths), "field paths")
 	all := r.paths
-	r.name = func(_ context.Context, req any) (guard.Name, error) {
+	r.names = func(_ context.Context, req any) ([]guard.Name, error) {
 		m, ok := req.(proto.Message)
 		if !ok {
-			return guard.Name{}, invalid("%s: the request is a %T and has no fields", fullMethod, req)
+			return nil, invalid("%s: the request is a %T and has no fields", fullMethod, req)
 		}
 		parts := make([]string, len(all))
 		for i, p := range all {
 			var err error
 			if parts[i], err = p.value(m.ProtoReflect()); err != nil {
-				return guard.Name{}, err
+				return nil, err
 			}
 		}
-		return c.Name(parts...), nil
+		return []guard.Name{c.Name(parts...)}, nil
 	}
 	return Rule{r}
 }

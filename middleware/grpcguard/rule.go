@@ -38,21 +38,37 @@ func (r Rule) MaxWait(d time.Duration) Rule {
 // empty or too long. The client does not see the text of such an error. name is called on the call's goroutine, before
 // the wait, with the request's context, and must not keep or change the request.
 func Method[Req any](fullMethod string, name func(ctx context.Context, req Req) (guard.Name, error)) Rule {
+	if name == nil {
+		return MethodAll[Req](fullMethod, nil)
+	}
+	return MethodAll(fullMethod, func(ctx context.Context, req Req) ([]guard.Name, error) {
+		n, err := name(ctx, req)
+		return []guard.Name{n}, err
+	})
+}
+
+// MethodAll is [Method] for a method that holds several locks, such as both accounts of a transfer. A call for which names
+// returns no name, or more than 100, gets INVALID_ARGUMENT. The names must come from one Guard and its classes.
+//
+// They are held by the rules of [guard.All], so calls with the same names in another order do not deadlock. The loss of any
+// of them cancels the handler. [Rule.MaxWait] limits the wait for all of them together, and the other differences from All
+// are those of httpguard.JSON too.
+func MethodAll[Req any](fullMethod string, names func(ctx context.Context, req Req) ([]guard.Name, error)) Rule {
 	r := newRule(fullMethod)
 	r.req = reflect.TypeFor[Req]()
-	if name == nil {
+	if names == nil {
 		r.err = invalid("%s: the name function is nil", fullMethod)
 	}
-	r.name = func(ctx context.Context, req any) (guard.Name, error) {
+	r.names = func(ctx context.Context, req any) ([]guard.Name, error) {
 		typed, ok := req.(Req)
 		if !ok {
-			return guard.Name{}, invalid("%s: the request is a %T, the rule is for a %v", fullMethod, req, r.req)
+			return nil, invalid("%s: the request is a %T, the rule is for a %v", fullMethod, req, r.req)
 		}
-		n, err := name(ctx, typed)
+		all, err := names(ctx, typed)
 		if _, chosen := status.FromError(err); !chosen {
 			err = &keyError{noKey, err}
 		}
-		return n, err
+		return all, err
 	}
 	return Rule{r}
 }
@@ -74,22 +90,22 @@ func Metadata(fullMethod string, c *guard.Guard, keys ...string) Rule {
 		}
 	}
 	r.needs(c, len(keys), "metadata keys")
-	r.name = func(ctx context.Context, _ any) (guard.Name, error) {
+	r.names = func(ctx context.Context, _ any) ([]guard.Name, error) {
 		parts := make([]string, len(lower))
 		for i, key := range lower {
 			values := metadata.ValueFromIncomingContext(ctx, key)
 			switch {
 			case len(values) > 1:
-				return guard.Name{}, lacks("the metadata key %q has %d values", key, len(values))
+				return nil, lacks("the metadata key %q has %d values", key, len(values))
 			case len(values) == 0 || values[0] == "":
-				return guard.Name{}, lacks("the metadata key %q is missing or empty", key)
+				return nil, lacks("the metadata key %q is missing or empty", key)
 			}
 			parts[i] = values[0]
 			if credential.IsHeader(key) {
 				parts[i] = credential.Hash(values[0])
 			}
 		}
-		return c.Name(parts...), nil
+		return []guard.Name{c.Name(parts...)}, nil
 	}
 	return Rule{r}
 }
@@ -97,13 +113,13 @@ func Metadata(fullMethod string, c *guard.Guard, keys ...string) Rule {
 // rule is a Rule that New has looked at.
 type rule struct {
 	method     string
-	name       func(ctx context.Context, req any) (guard.Name, error)
+	names      func(ctx context.Context, req any) ([]guard.Name, error)
 	maxWait    time.Duration
 	hasMaxWait bool // The program has chosen maxWait.
 	err        error
 
-	req   reflect.Type // what name wants; nil for any message
-	blind bool         // name needs no message
+	req   reflect.Type // what names wants; nil for any message
+	blind bool         // names needs no message
 	paths []path
 
 	desc     protoreflect.MethodDescriptor // nil if the program does not know the service
@@ -130,7 +146,7 @@ func (r *rule) streams() bool { return r.desc.IsStreamingClient() || r.desc.IsSt
 
 // resolve checks the rule and looks its method up among those of the program.
 func (r *rule) resolve() error {
-	if r.name == nil {
+	if r.names == nil {
 		return invalid("the zero Rule")
 	}
 	desc, err := findMethod(r.method)

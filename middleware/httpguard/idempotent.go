@@ -94,7 +94,7 @@ func Idempotent(locks *guard.Guard, caller Key, keep time.Duration, opts ...Opti
 		panic(fmt.Sprintf("httpguard: Idempotent: keep is %v: want 1s to 366 days", keep))
 	}
 	locks = locks.With(guard.RunToCompletion(0)) // The lock of a key guards only its record.
-	newRoute := routes(locks, idempotencyKey(caller), append([]Option{ReadAhead(1 << 20)}, opts...))
+	newRoute := routes(locks, idempotencyKey(caller), append([]Option{ReadAhead(wholeBodyLimit)}, opts...))
 	return func(next http.Handler) http.Handler {
 		return &idempotent{newRoute(next), keep}
 	}

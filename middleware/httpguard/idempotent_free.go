@@ -30,9 +30,24 @@ func noteLost(r *http.Request) {
 	}
 }
 
+// noteBadRequest tells the middlewares around a lock that the response in w stands for a request which the lock has found
+// unusable, if err says so.
+func noteBadRequest(w http.ResponseWriter, r *http.Request, err error) {
+	if !errors.Is(err, ErrBadRequest) {
+		return
+	}
+	for outer := enclosing(r.Context(), w); outer != nil; outer = enclosing(outer.progress.ctx, w) {
+		outer.isBadRequest.Store(true)
+	}
+}
+
 // freesKey reports whether the handler's response declares that it did nothing.
 func (m *idempotent) freesKey(c *capture, lost bool) bool {
 	status, header := c.chosen()
+	blamesClient := status >= http.StatusBadRequest && status < http.StatusInternalServerError
+	if blamesClient && c.out.isBadRequest.Load() { // A corrected Content-Type would otherwise get the stored 415.
+		return true
+	}
 	switch status {
 	case http.StatusTemporaryRedirect, http.StatusPermanentRedirect: // The client sends the same key to the new path.
 		return true

@@ -126,23 +126,10 @@ func digest(parts []string, last []byte) string {
 
 // readRequest returns the fingerprint of r, and a body to replace the one that it has read, also with an error.
 func (m *idempotent) readRequest(w http.ResponseWriter, r *http.Request) (request string, body io.ReadCloser, err error) {
-	var data []byte
-	if r.Body != nil {
-		data, err = io.ReadAll(http.MaxBytesReader(w, r.Body, m.ahead))
-	}
-	if wasConsumed(r, data, err) {
-		return "", brokenBody(data, errConsumed), errConsumed
-	}
+	data, err := readWhole(w, r, m.ahead, "Idempotent")
 	if err != nil {
 		return "", brokenBody(data, err), unreadable(r, err)
 	}
 	request, err = fingerprint(r, data)
 	return request, bodyOf(data), err
-}
-
-func bodyOf(data []byte) io.ReadCloser {
-	if len(data) == 0 {
-		return http.NoBody
-	}
-	return newBuffered(data)
 }

@@ -7,19 +7,24 @@ import (
 	"io"
 	"net/http"
 	"os"
+
+	"github.com/holdfast-go/holdfast/guard"
 )
 
 // ReadAhead sets up to which size, in bytes, a request's body is read before the request waits
 // for the lock: 0 or more, default 64 KiB. See "Request bodies" in the package comment. Pass 0 if
 // the handler has to answer while its client is still sending the body. ReadAhead panics if limit is negative.
 //
-// [Idempotent] has to read the whole body, so it refuses a larger one with 413. Its default is 1 MiB.
+// [JSON] and [Idempotent] have to read the whole body, so they refuse a larger one with 413. Their default is 1 MiB.
 func ReadAhead(limit int64) Option {
 	if limit < 0 {
 		panic(fmt.Sprintf("httpguard: ReadAhead(%d): want 0 or more", limit))
 	}
 	return func(m *route) { m.ahead = limit }
 }
+
+// wholeBodyLimit is the default of [ReadAhead] for the middlewares that need the whole body.
+const wholeBodyLimit = 1 << 20
 
 // defaultWindow is how much of a body net/http takes in over HTTP/2 before anybody reads it.
 const defaultWindow = 1 << 20
@@ -46,6 +51,13 @@ type buffered struct {
 func newBuffered(data []byte) *buffered { return &buffered{*bytes.NewReader(data), data} }
 
 func (*buffered) Close() error { return nil }
+
+func bodyOf(data []byte) io.ReadCloser {
+	if len(data) == 0 {
+		return http.NoBody
+	}
+	return newBuffered(data)
+}
 
 // rewound returns body from its start if all of it is in memory, and otherwise as it is.
 func rewound(body io.ReadCloser) io.ReadCloser {
@@ -91,9 +103,22 @@ func readAhead(r *http.Request, limit int64) (body io.ReadCloser, more bool, err
 	}{io.MultiReader(bytes.NewReader(head), r.Body), r.Body}, arrivesOnlyIfRead(r), nil
 }
 
+// readWhole reads a body of up to limit bytes for the function called middleware. With an error it returns what has arrived.
+func readWhole(w http.ResponseWriter, r *http.Request, limit int64, middleware string) (data []byte, err error) {
+	if r.Body != nil {
+		data, err = io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	}
+	if wasConsumed(r, data, err) {
+		return data, consumedError(middleware)
+	}
+	return data, err
+}
+
 func unreadable(r *http.Request, err error) error {
 	var tooLarge *http.MaxBytesError
 	switch {
+	case errors.Is(err, guard.ErrInvalid): // The program has consumed the body.
+		return err
 	case errors.As(err, &tooLarge):
 		return &lackError{http.StatusRequestEntityTooLarge, "the body is too large", err}
 	case errors.Is(err, os.ErrDeadlineExceeded): // the server's ReadTimeout, which also ends the context

@@ -26,6 +26,7 @@ type writer struct {
 	under            middleware
 	isBodyRead       bool        // The request's body has been read to its end.
 	closeNotifyTaken atomic.Bool // The handler has called CloseNotify; see abortAfterHangUp.
+	isBadRequest     atomic.Bool // A lock inside has refused the request with ErrBadRequest, so its handler has not run.
 }
 
 // wrap puts w in front of original, which answers r. w must not be copied afterwards.

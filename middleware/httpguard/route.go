@@ -13,10 +13,10 @@ import (
 	"github.com/holdfast-go/holdfast/internal/httpadapter"
 )
 
-// Option configures the middleware that [New], [Idempotent] or [Track] returns.
+// Option configures the middleware that [New], [JSON], [Idempotent] or [Track] returns.
 type Option func(*route)
 
-// MaxWait limits how long a request waits for the lock: 0 or more, default 5 s.
+// MaxWait limits how long a request waits for its lock, or under [JSON] for all of them together: 0 or more, default 5 s.
 // 0 means not to wait. A request waits less if the guard's options say so, and never
 // longer than until half of the server's WriteTimeout is over, so that the answer can still be sent.
 // The same is true of ReadTimeout if the body cannot arrive until the handler reads it. It panics if d is negative.
@@ -73,10 +73,7 @@ func New(locks *guard.Guard, key Key, opts ...Option) func(http.Handler) http.Ha
 	}
 	newRoute := routes(locks, key, opts)
 	return func(next http.Handler) http.Handler {
-		if isTimeoutHandler(next) {
-			panic("httpguard: New: an http.TimeoutHandler would release the lock while its handler goes on; " +
-				"swap the two, as in http.TimeoutHandler(lock(handler), limit, message)")
-		}
+		refuseTimeoutHandler("New", next)
 		return newRoute(next)
 	}
 }
@@ -98,7 +95,7 @@ func routes(locks *guard.Guard, key Key, opts []Option) func(http.Handler) *rout
 		m.next = next
 		if isPlaceholderOfFiber(next) || isMountedByFiber() {
 			m.logMistake("", "httpguard: a route cannot be protected", errFibersAdaptor)
-			m.key = refusingFibersAdaptor(key)
+			m.mistake = errFibersAdaptor
 		}
 		return &m
 	}
@@ -114,35 +111,53 @@ type route struct {
 	respond    func(http.ResponseWriter, *http.Request, error)
 	frees      []func(status int, header http.Header) bool
 	next       http.Handler
+	mistake    error     // If it is set, the handler would run unprotected, so each request that needs the middleware is refused.
 	logged     *sync.Map // It has the patterns whose mistake was logged. The routes of one middleware share it.
 }
 
+// demand is what a route has found out about a request before it waits.
+type demand struct {
+	began     time.Time
+	names     []guard.Name  // The route may change this slice.
+	body      io.ReadCloser // It replaces that of the request, which may have been read ahead.
+	isPending bool          // The rest of the body arrives only once the handler reads it.
+	err       error         // The request gets no locks for this reason, which may be ErrSkip.
+}
+
 func (m *route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	began := time.Now()
-	name, err := m.name(r)
-	if errors.Is(err, ErrSkip) {
+	d := demand{began: time.Now(), names: make([]guard.Name, 1), body: r.Body}
+	d.names[0], d.err = m.name(r)
+	if d.err == nil {
+		d.body, d.isPending, d.err = readAhead(r, m.ahead)
+	}
+	m.serve(w, r, d)
+}
+
+// serve runs the handler under the locks of d, or refuses the request.
+func (m *route) serve(w http.ResponseWriter, r *http.Request, d demand) {
+	if errors.Is(d.err, ErrSkip) {
 		m.next.ServeHTTP(w, r)
 		return
 	}
-	body, more := r.Body, false
-	if err == nil {
-		body, more, err = readAhead(r, m.ahead)
-	}
-	if err != nil {
-		m.refuse(w, r, body, err)
+	if d.err != nil {
+		noteBadRequest(w, r, d.err)
+		m.refuse(w, r, d.body, d.err)
 		return
 	}
-	x := m.newExchange(w, r, body)
+	x := m.newExchange(w, r, d.body)
 	ctx, _ := labelled(r)
-	err = guard.Do(x.asHandler(ctx), name.Wait(m.patience(ctx, began, more)), x.run)
-	switch {
+	wait := m.patience(ctx, d.began, d.isPending)
+	for i, name := range d.names {
+		d.names[i] = name.Wait(wait)
+	}
+	switch err := guard.All(x.asHandler(ctx), d.names, x.run); {
 	case x.ran:
 		x.answer(err)
 	case refusedByOutage(err):
-		f := &fallback{route: m, name: name, body: body, notes: httpadapter.NotesOf(w)}
+		f := &fallback{route: m, names: d.names, body: d.body, notes: httpadapter.NotesOf(w)}
 		f.offer(w, r, err)
 	default:
-		m.refuse(w, r, body, err)
+		m.refuse(w, r, d.body, err)
 	}
 }
 
@@ -166,15 +181,24 @@ func (m *route) run(w http.ResponseWriter, r *http.Request) (aborted bool) {
 // the store hears of it.
 func (m *route) name(r *http.Request) (guard.Name, error) {
 	parts, err := m.key(r)
-	switch {
-	case err == nil:
-	case errors.Is(err, ErrSkip), errors.Is(err, ErrBadRequest), errors.Is(err, guard.ErrInvalid):
+	if err := m.keyError(err); err != nil {
 		return guard.Name{}, err
-	default:
-		return guard.Name{}, fmt.Errorf("%w: %w", ErrBadRequest, err)
 	}
 	n := m.locks.Name(parts...)
-	return n, checkName(parts, n)
+	return n, checkName(n)
+}
+
+// keyError returns what becomes of a request whose [Key], or function of [JSON], has returned err, which may be nil.
+func (m *route) keyError(err error) error {
+	switch {
+	case errors.Is(err, ErrSkip):
+		return err
+	case m.mistake != nil:
+		return m.mistake
+	case err == nil, errors.Is(err, ErrBadRequest), errors.Is(err, guard.ErrInvalid):
+		return err
+	}
+	return fmt.Errorf("%w: %w", ErrBadRequest, err)
 }
 
 // patience is how long the request may wait. Both the context and the server may end it without an

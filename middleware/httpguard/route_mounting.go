@@ -1,7 +1,6 @@
 package httpguard
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -24,7 +23,13 @@ func (m *route) logMistake(pattern, message string, err error) {
 
 var timeoutHandler = reflect.TypeOf(http.TimeoutHandler(nil, 0, ""))
 
-func isTimeoutHandler(h http.Handler) bool { return reflect.TypeOf(h) == timeoutHandler }
+// refuseTimeoutHandler panics if next, the handler of the function called middleware, is an [http.TimeoutHandler].
+func refuseTimeoutHandler(middleware string, next http.Handler) {
+	if reflect.TypeOf(next) == timeoutHandler {
+		panic("httpguard: " + middleware + ": an http.TimeoutHandler would release the lock while its handler goes on; " +
+			"swap the two, as in http.TimeoutHandler(lock(handler), limit, message)")
+	}
+}
 
 const fiberPackages = "github.com/gofiber/"
 
@@ -63,15 +68,4 @@ func isOfFibersAdaptor(fn *runtime.Func) bool {
 	}
 	file, _ := fn.FileLine(fn.Entry()) // If the adaptor was inlined, the name has the package of its caller.
 	return strings.Contains(file, fiberPackages)
-}
-
-// refusingFibersAdaptor returns a key that refuses each request which needs the middleware, so that its handler does
-// not run.
-func refusingFibersAdaptor(key Key) Key {
-	return func(r *http.Request) ([]string, error) {
-		if _, err := key(r); errors.Is(err, ErrSkip) {
-			return nil, err
-		}
-		return nil, errFibersAdaptor
-	}
 }

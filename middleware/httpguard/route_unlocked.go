@@ -12,7 +12,7 @@ import (
 )
 
 // ServeUnlocked runs the handler of a route without its lock, because the store is unavailable. Call it from
-// the [Respond] function of [New], with that function's arguments. It gives up mutual exclusion: the handler
+// the [Respond] function of [New] or [JSON], with that function's arguments. It gives up mutual exclusion: the handler
 // gets no fencing token, and may run beside any number of others, including one that holds the lock.
 //
 // The handler runs only if err matches guard.ErrUnavailable and not guard.ErrLost, the request's context has not
@@ -46,7 +46,7 @@ type fallbackKey struct{ scope.Key }
 // fallback is what [ServeUnlocked] needs to know of a request that did not get its lock.
 type fallback struct {
 	route *route
-	name  guard.Name
+	names []guard.Name
 	body  io.ReadCloser
 	notes *httpadapter.Notes // The Respond function may wrap the writer that has them.
 	used  bool
@@ -72,7 +72,9 @@ func (f *fallback) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	defer done()
 	// The outage no longer keeps the work around the route from finishing. ErrHeld clears that and nothing else.
-	guard.ReportEnd(r.Context(), f.name, guard.ErrHeld)
+	for _, name := range f.names {
+		guard.ReportEnd(r.Context(), name, guard.ErrHeld)
+	}
 	if work, tracked := r.Context().Value(begunKey{}).(*trackedWork); tracked {
 		work.unlocked.Store(true)
 	}

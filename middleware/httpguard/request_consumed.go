@@ -11,12 +11,14 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 )
 
-// This file notices a middleware that has read the request's body before Idempotent. All bodies would then have the
-// same fingerprint, so a key that is reused with another amount would get the first response.
+// This file notices a middleware that has read the request's body before Idempotent or JSON. Under Idempotent all bodies would
+// then have the same fingerprint, so a key that is reused with another amount would get the first response.
 
-// errConsumed is the program's mistake. A 422 would blame the client, and invite a new key and a second charge.
-var errConsumed = fmt.Errorf("%w: the request's body was read before Idempotent; put whatever reads it after Idempotent, "+
-	"or restore Request.Body", guard.ErrInvalid)
+// consumedError is the program's mistake. A 400 or 422 would blame the client, and invite a new key and a second charge.
+func consumedError(middleware string) error {
+	return fmt.Errorf("%w: the request's body was read before %[2]s; put whatever reads it after %[2]s, "+
+		"or restore Request.Body", guard.ErrInvalid, middleware)
+}
 
 // emptyCompressed is the most that an empty body takes when it is compressed. gzip needs 20 to 28 bytes for one,
 // unless it stores a file name, and the other codings need less.
