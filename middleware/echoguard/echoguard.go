@@ -20,6 +20,20 @@ func New(locks *guard.Guard, key httpguard.Key, opts ...httpguard.Option) echo.M
 	return bind(adapter.Adapt(adapter.New, httpguard.New(locks, adapter.OnRoutes(key), opts...)))
 }
 
+// JSON returns a middleware that decodes the request's body into a T, and runs the handlers after it while it holds all the
+// locks that names returns for it. They get the value from [httpguard.Body] with the request's context, or bind the body.
+// JSON uses neither the router's JSONSerializer nor its Validator. An error of names means what that of a [Key] does, and
+// names must not keep c.
+//
+// It returns errors as [New] does. The options, status codes and panics are those of [httpguard.JSON].
+func JSON[T any](locks *guard.Guard, names func(c *echo.Context, body T) ([]guard.Name, error), opts ...httpguard.Option) echo.MiddlewareFunc {
+	if names == nil {
+		panic("echoguard: JSON: the function is nil")
+	}
+	namesOf := adapter.Names(func(c binding, body T) ([]guard.Name, error) { return names(c.Context, body) })
+	return bind(adapter.Adapt(adapter.New, httpguard.JSON(locks, namesOf, opts...)))
+}
+
 // Idempotent returns a middleware that runs the handlers after it at most once for each caller and
 // Idempotency-Key, and replays their response for keep. The options, status codes and panics are those of
 // [httpguard.Idempotent].

@@ -3,9 +3,11 @@ package ginguard
 import (
 	"fmt"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/gin-gonic/gin"
+	"github.com/gin-gonic/gin/binding"
 
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
@@ -18,6 +20,31 @@ import (
 // The options, status codes and panics are those of [httpguard.New].
 func New(locks *guard.Guard, key httpguard.Key, opts ...httpguard.Option) gin.HandlerFunc {
 	return adapt(httpguard.New(locks, key, opts...))
+}
+
+// JSON returns a middleware that decodes the request's body into a T, and runs the handlers after it while it holds all the
+// locks that names returns for it. They get the value from [httpguard.Body] with the request's context, or bind the body
+// with ShouldBindJSON. JSON does not run gin's validator. names must not keep c.
+//
+// In a GET, and for a type such as application/merge-patch+json, gin's ShouldBind reads the request's form and not its
+// body. JSON empties that form, since the ids in the query are not those that it has locked. c.Query still works.
+//
+// The options, status codes and panics are those of [httpguard.JSON].
+func JSON[T any](locks *guard.Guard, names func(c *gin.Context, body T) ([]guard.Name, error), opts ...httpguard.Option) gin.HandlerFunc {
+	if names == nil {
+		panic("ginguard: JSON: the function is nil")
+	}
+	namesOf := func(r *http.Request, body T) ([]guard.Name, error) {
+		c := exchangeOf(r).gin
+		defer lendRequest(c, r)()
+		all, err := names(c, body)
+		bindsForm := binding.Default(r.Method, c.ContentType()) != binding.JSON
+		if err == nil && bindsForm {
+			r.Form = url.Values{}
+		}
+		return all, err
+	}
+	return adapt(httpguard.JSON(locks, namesOf, opts...))
 }
 
 // Idempotent returns a middleware that runs the handlers after it at most once for each caller and
@@ -66,11 +93,17 @@ func Key(f func(c *gin.Context) (parts []string, err error)) httpguard.Key {
 		if x == nil {
 			return nil, fmt.Errorf("ginguard: a Key needs a middleware of this package: %w", guard.ErrInvalid)
 		}
-		c := x.gin
-		defer func(found *http.Request) { c.Request = found }(c.Request)
-		c.Request = r // If f parses the form, Idempotent and the handlers must find it.
-		return f(c)
+		defer lendRequest(x.gin, r)()
+		return f(x.gin)
 	}
+}
+
+// lendRequest makes r the request of c for a function of the program. If that parses the form, Idempotent and the handlers
+// must find it.
+func lendRequest(c *gin.Context, r *http.Request) (restore func()) {
+	found := c.Request
+	c.Request = r
+	return func() { c.Request = found }
 }
 
 // adapt builds the route of middleware once. Each request brings the rest of gin's chain in its context.

@@ -29,6 +29,16 @@ func New(locks *guard.Guard, key httpguard.Key, opts ...httpguard.Option) echo.M
 	return bind(adapter.Adapt(adapter.New, httpguard.New(locks, adapter.OnRoutes(key), opts...)))
 }
 
+// JSON returns a middleware that decodes the request's body into a T, and runs the handlers after it while it holds all the
+// locks that names returns for it. See [github.com/holdfast-go/holdfast/middleware/echoguard.JSON].
+func JSON[T any](locks *guard.Guard, names func(c echo.Context, body T) ([]guard.Name, error), opts ...httpguard.Option) echo.MiddlewareFunc {
+	if names == nil {
+		panic("echo4guard: JSON: the function is nil")
+	}
+	namesOf := adapter.Names(func(c binding, body T) ([]guard.Name, error) { return names(c.Context, body) })
+	return bind(adapter.Adapt(adapter.New, httpguard.JSON(locks, namesOf, opts...)))
+}
+
 // Idempotent returns a middleware that runs the handlers after it at most once for each caller and
 // Idempotency-Key, and replays their response for keep. It answers their errors itself.
 // See [github.com/holdfast-go/holdfast/middleware/echoguard.Idempotent].

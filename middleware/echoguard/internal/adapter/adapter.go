@@ -71,7 +71,7 @@ type Kind int
 
 // These are the kinds.
 const (
-	New Kind = iota
+	New Kind = iota // It stands for JSON too.
 	Idempotent
 	Track
 )

@@ -27,6 +27,17 @@ func Key[C Context](pkg string, f func(c C) ([]string, error)) httpguard.Key {
 	}
 }
 
+// Names returns the function for httpguard.JSON, which passes the request's Context to f. Its errors are treated as by [OnRoutes].
+func Names[C Context, T any](f func(c C, body T) ([]guard.Name, error)) func(*http.Request, T) ([]guard.Name, error) {
+	return func(r *http.Request, body T) ([]guard.Name, error) {
+		c, _ := exchangeOf(r).echo.(C) // The middleware that calls this function has made the exchange.
+		defer c.SetRequest(c.Request())
+		c.SetRequest(r)
+		names, err := f(c, body)
+		return names, skipIfUnrouted(r, err)
+	}
+}
+
 // OnRoutes wraps the key of a middleware. echo also runs the middlewares of a group for its unknown paths, which lack
 // the parameters that key reads. Such a request gets 404, and not the 500 for a mistake in the program. It does not
 // reach the handlers, since one of them may be a proxy that has to be locked.
@@ -36,13 +47,18 @@ func OnRoutes(key httpguard.Key) httpguard.Key {
 	}
 	return func(r *http.Request) ([]string, error) {
 		parts, err := key(r)
-		if !errors.Is(err, guard.ErrInvalid) {
-			return parts, err
-		}
-		if x := exchangeOf(r); x.echo.Unrouted() {
-			x.unrouted = true
-			return nil, httpguard.ErrSkip
-		}
-		return nil, err
+		return parts, skipIfUnrouted(r, err)
 	}
+}
+
+// skipIfUnrouted returns err, or ErrSkip if that is a mistake in the program only because r has no route.
+func skipIfUnrouted(r *http.Request, err error) error {
+	if !errors.Is(err, guard.ErrInvalid) {
+		return err
+	}
+	if x := exchangeOf(r); x.echo.Unrouted() {
+		x.unrouted = true
+		return httpguard.ErrSkip
+	}
+	return err
 }
