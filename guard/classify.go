@@ -3,6 +3,8 @@ package guard
 import (
 	"context"
 	"time"
+
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // Verdict says how work has ended. See [Classify].
@@ -86,6 +88,11 @@ func endOf(ctx context.Context) error {
 func ReportEnd(ctx context.Context, n Name, err error) {
 	if n.check() != nil {
 		return
+	}
+	if _, isHandler := ctx.(*scope.Handler); isHandler { // A handler has asked for these names too.
+		for _, usual := range n.usualSpellings() {
+			ReportEnd(ctx, usual, err)
+		}
 	}
 	now := time.Now()
 	n.noteInner(ctx, "ReportEnd", now, err)

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -43,7 +44,8 @@ func TestPerformanceStatesTheRoundTripsOfARoute(t *testing.T) {
 		w.WriteHeader(http.StatusCreated)
 	})
 	send := func(route http.Handler, key string) [2]string {
-		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", http.NoBody)
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/", strings.NewReader(`"42"`))
+		r.Header.Set("Content-Type", "application/json")
 		r.Header.Set("X-User-Id", "user-42")
 		r.Header.Set("Idempotency-Key", key)
 		beforeHandler = "–"
@@ -62,6 +64,9 @@ func TestPerformanceStatesTheRoundTripsOfARoute(t *testing.T) {
 		return mostFrequent(counts)
 	}
 	locked := httpguard.New(locks.Class("order"), httpguard.Header("Idempotency-Key"))
+	lockedByBody := httpguard.JSON(locks, func(_ *http.Request, id string) ([]guard.Name, error) {
+		return []guard.Name{locks.Name("account", id)}, nil
+	})
 	once := httpguard.Idempotent(locks.Class("payment"), httpguard.Header("X-User-Id"), time.Hour)
 
 	stated := map[string][2]string{}
@@ -69,6 +74,7 @@ func TestPerformanceStatesTheRoundTripsOfARoute(t *testing.T) {
 		stated[row[0]] = [2]string(row[1:3])
 	}
 	assert.Equal(t, stated["`httpguard.New`"], count(locked(pay), "a"))
+	assert.Equal(t, stated["`httpguard.JSON` with one name"], count(lockedByBody(pay), "a"))
 	assert.Equal(t, stated["`Idempotent`, a first request"], count(once(pay), "b"))
 	assert.Equal(t, stated["`Idempotent`, a replay"], count(once(pay), "b")) // It repeats the keys of the line above.
 	assert.Equal(t, stated["`Idempotent` and `New` together"], count(once(locked(pay)), "c"))

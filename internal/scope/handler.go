@@ -11,6 +11,7 @@ const MaxNames = 100
 // from the start of the call, and their guard.MaxHold from the start of the work.
 //
 // Do and All recognize the context itself, and none that is derived from it. So the handler's own calls are ordinary ones.
+// guard.ReportEnd recognizes it too, and then reports for the usual spellings as well.
 type Handler struct {
 	context.Context
 

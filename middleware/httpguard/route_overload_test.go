@@ -21,6 +21,7 @@ import (
 // deadline that the middleware leaves for it with longWait.
 type overloadedRoute struct {
 	id      string                    // It is 7 if empty.
+	other   string                    // If it is set, the route is under JSON and holds this id too.
 	giveUp  func(http.ResponseWriter) // It answers a request whose work was cancelled.
 	hangsUp bool                      // The timeout is that of the client, so the request has no deadline.
 	options []httpguard.Option
@@ -63,7 +64,11 @@ func (o overloadedRoute) serve(ctx context.Context, t *testing.T, locks *guard.G
 			assert.Equal(t, http.ErrAbortHandler, p)
 		}
 	}()
-	httpguard.New(locks, httpguard.Query("id"), o.options...)(handler).ServeHTTP(w, r)
+	lock := httpguard.New(locks, httpguard.Query("id"), o.options...)
+	if o.other != "" {
+		lock, r = byAccounts(locks, o.options...), transferOf(o.id, o.other).WithContext(ctx)
+	}
+	lock(handler).ServeHTTP(w, r)
 	if !ran && !o.hangsUp {
 		assert.Equal(t, http.StatusConflict, w.Code)
 		assert.NotEmpty(t, w.Header().Get("Retry-After"))
@@ -94,6 +99,11 @@ func TestAnOverloadedRouteWithADeadlineStaysUseful(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAnOverloadedRouteWithSeveralNamesStaysUseful(t *testing.T) {
+	route := overloadedRoute{id: "7", other: "8", giveUp: giveUpWith(http.StatusInternalServerError), options: longWait}
+	assert.GreaterOrEqual(t, route.play(t).Useful(), 0.85)
 }
 
 func TestARouteThatAnswersInSpiteOfItsDeadlinePassesNobodyOver(t *testing.T) {

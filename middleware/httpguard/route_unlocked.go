@@ -72,8 +72,9 @@ func (f *fallback) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	defer done()
 	// The outage no longer keeps the work around the route from finishing. ErrHeld clears that and nothing else.
+	caller := &scope.Handler{Context: r.Context()}
 	for _, name := range f.names {
-		guard.ReportEnd(r.Context(), name, guard.ErrHeld)
+		guard.ReportEnd(caller, name, guard.ErrHeld)
 	}
 	if work, tracked := r.Context().Value(begunKey{}).(*trackedWork); tracked {
 		work.unlocked.Store(true)
