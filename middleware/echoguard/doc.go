@@ -9,7 +9,9 @@
 //
 // [New], [Idempotent] and [Track] take the keys and options of package [httpguard], whose comment has the status
 // codes and the rules for waiting, request bodies and unfinished responses. [Key] makes a key that reads the
-// echo.Context. Pass c.Request().Context() to the work: it ends if the lock is lost, and has the fencing token.
+// echo.Context. [JSON] is New for the ids in a request's body, and holds several locks.
+//
+// Pass c.Request().Context() to the work: it ends if the lock is lost, and has the fencing token.
 //
 // # Order of middlewares
 //

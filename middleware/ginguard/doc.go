@@ -8,7 +8,7 @@
 //
 // [New], [Idempotent] and [Track] take the keys and options of package [httpguard], whose comment has the status
 // codes and the rules for waiting, request bodies and unfinished responses. [Key] makes a key that reads the
-// gin.Context.
+// gin.Context. [JSON] is New for the ids in a request's body, and holds several locks.
 //
 // Pass c.Request.Context() to the work, or set the engine's ContextWithFallback. Otherwise c is not cancelled when
 // the lock is lost, and has no fencing token.

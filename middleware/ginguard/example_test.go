@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -29,6 +30,26 @@ func ExampleNew() {
 	router.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/orders/042/pay", nil))
 	fmt.Println(w.Code, w.Body)
 	// Output: 200 under order/42
+}
+
+// A transfer holds both of the accounts that its body names.
+func ExampleJSON() {
+	type Transfer struct{ From, To string }
+	locks, _ := guard.New(memstore.New())
+	accounts, router := locks.Class("account"), gin.New()
+	lock := ginguard.JSON(locks, func(_ *gin.Context, t Transfer) ([]guard.Name, error) {
+		return []guard.Name{accounts.Name(t.From), accounts.Name(t.To)}, nil
+	})
+	router.POST("/transfers", lock, func(c *gin.Context) {
+		t := httpguard.Body[Transfer](c.Request.Context())
+		c.String(http.StatusCreated, "from %s to %s", t.From, t.To)
+	})
+
+	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/transfers", strings.NewReader(`{"from":"2","to":"1"}`))
+	r.Header.Set("Content-Type", "application/json")
+	router.ServeHTTP(w, r)
+	fmt.Println(w.Code, w.Body)
+	// Output: 201 from 2 to 1
 }
 
 // A payment runs once for each user and Idempotency-Key. The authentication has left the user in the gin.Context.

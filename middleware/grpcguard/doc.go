@@ -14,7 +14,7 @@
 // before the handler starts until after it has returned, for a stream too. The
 // handler's context ends, with a cause matching guard.ErrLost, when the lease is
 // lost, and carries the fencing token (package fence). All spellings of a UUID or a decimal integer are the same key; see
-// "Spellings of an id" in package httpguard.
+// "Spellings of an id" in package httpguard. [MethodAll] holds several locks for one call.
 //
 // If the call is cancelled or reaches its client's deadline, a handler that has begun gets a minute more to finish, so
 // that the client's next call does not run beside it. The deadline of its context is that much later too. A method with

@@ -17,6 +17,9 @@ import (
 	"github.com/holdfast-go/holdfast/middleware/grpcguard"
 )
 
+// TransferRequest stands for a generated message.
+type TransferRequest struct{ From, To string }
+
 var (
 	ctx           context.Context
 	err           error
@@ -37,6 +40,8 @@ var (
 
 	work, reconcile func(context.Context) error
 
+	once             func(http.Handler) http.Handler
+	moveMoney        func(ctx context.Context, from, to string, cents int64) error
 	bill             func(ctx context.Context, invoice string) error
 	reportFor        func(ctx context.Context, due time.Time) error
 	sumCart          func(context.Context) (int, error)
