@@ -38,6 +38,7 @@ type plan struct {
 	caches         bool             // Others get the result, so even nil is not trusted once Shutdown has cancelled the work.
 	tagged         bool             // Others can recognize the lease, see traceTag.
 	expendable     bool             // An overloaded lock may pass the call over, see engine_queue_overload.go.
+	sharesWait     bool             // Its wait is what earlier calls have left, which may be too short for the store.
 }
 
 // mayOutlastCaller reports whether [acquire] begins an overtime. A leader would only resign late, and the work

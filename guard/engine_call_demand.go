@@ -81,7 +81,17 @@ func (d *demand) storeTimeout() time.Duration {
 	if d.wait == 0 {
 		return max(tryLimit, d.plan.outage)
 	}
+	if d.waitsLongerForStore() {
+		return tryLimit
+	}
 	return d.wait
+}
+
+// waitsLongerForStore reports whether d's wait limits only its wait for a holder. A grant at the end of a shared wait would
+// otherwise be followed by a false outage.
+func (d *demand) waitsLongerForStore() bool {
+	isShort := d.wait > 0 && d.wait < tryLimit
+	return d.plan.sharesWait && isShort
 }
 
 // attemptTimeout returns how long a request may go unanswered before it is sent again. A plan's own limit grows with

@@ -44,6 +44,8 @@ func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(conte
 	together := &plan{expendable: terms.isRequest}
 	together.group = &group{groupTerms: terms, calls: make(map[string]*call, len(names)), cancel: cancel}
 	together.group.lost, together.group.lose = context.WithCancelCause(context.Background())
+	later := *together
+	later.sharesWait = true
 	var calls []*call
 	var previous *call
 	returned := false
@@ -57,11 +59,12 @@ func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(conte
 		}
 	}()
 	for i, n := range names {
-		if terms.isRequest && len(calls) > 0 {
-			n = n.sharingWaitWith(calls[0])
-		}
 		together.group.ahead.advance(previous, n, names[i+1:])
-		c, err := acquire(ctx, n, n.waits(), together)
+		p := together
+		if terms.isRequest && len(calls) > 0 {
+			n, p = n.lessWait(time.Since(calls[0].began)), &later
+		}
+		c, err := acquire(ctx, n, n.waits(), p)
 		if err != nil {
 			returned = true
 			return false, err
@@ -90,21 +93,6 @@ func runUnder(ctx context.Context, names []Name, terms groupTerms, fn func(conte
 	err = fn(last.workContext())
 	returned = true
 	return true, err
-}
-
-// sharingWaitWith returns n with what is left of its wait limit since first began. That is at least as long as a healthy
-// store may take, or a grant at the end of the wait would be followed by a false outage. Once the limit has passed, n does
-// not wait for a holder at all, so that this minimum does not add up over many names.
-func (n Name) sharingWaitWith(first *call) Name {
-	limit := n.waits()
-	if limit < 0 {
-		return n
-	}
-	left := limit - time.Since(first.began)
-	if left <= 0 {
-		return n.Wait(0)
-	}
-	return n.Wait(max(left, n.guard.health.Limit(minSilence)))
 }
 
 // loseTogether releases the other leases of g once one is lost, even if the work hangs. So breaking one name frees all.

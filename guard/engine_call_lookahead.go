@@ -70,16 +70,20 @@ func (a *lookahead) advance(previous *call, next Name, later []Name) {
 	}
 	size := a.sizeAfter(last)
 	limit := max(roundLimit*a.trip, minSilence)
+	shortestWait := limit
+	if previous.plan.group.isRequest { // Its wait is for all names, so it has no time to ask for one after the other.
+		shortestWait = time.Nanosecond
+	}
 
 	g := previous.guard.core
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if previous.barred() || !next.mayShareRound(limit) {
+	if previous.barred() || !next.mayShareRound(limit, shortestWait) {
 		return
 	}
 	early := later[:min(len(later), size-1)]
 	for i, n := range early {
-		if !n.mayShareRound(limit) {
+		if !n.mayShareRound(limit, shortestWait) {
 			early = early[:i]
 			break
 		}
@@ -105,11 +109,12 @@ func (a *lookahead) sizeAfter(last *round) int {
 	return min(size, 1+int(maxBacklog*a.trip/backlogPerName))
 }
 
-// mayShareRound reports whether n can be part of a round that lasts for limit. Guard.mu is held.
-func (n Name) mayShareRound(limit time.Duration) bool {
+// mayShareRound reports whether n can be part of a round that lasts for limit, and is only for names that wait at least
+// shortestWait. Guard.mu is held.
+func (n Name) mayShareRound(limit, shortestWait time.Duration) bool {
 	p, wait := &n.guard.policy, n.waits()
-	mayGiveUpSoon := p.waitBy != nil || 0 <= wait && wait < limit // Two groups could each take a name of the other, and both fail.
-	needsRenewal := p.ttl/3 < limit                               // Nothing renews an early lease.
+	mayGiveUpSoon := p.waitBy != nil || 0 <= wait && wait < shortestWait // Two groups could each take a name of the other, and both fail.
+	needsRenewal := p.ttl/3 < limit                                      // Nothing renews an early lease.
 	return !mayGiveUpSoon && !needsRenewal && !n.guard.isInUse(n.name)
 }
 

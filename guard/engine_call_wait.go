@@ -103,7 +103,8 @@ func (c *call) await() {
 // needsEachAnswer reports whether the next answer may end c's wait, or show its observers the first holder.
 func (c *call) needsEachAnswer() bool {
 	awaitsHolder := c.reportsWaits() && c.observed.holder == nil
-	return c.wait == 0 || awaitsHolder || c.waiter.isScheduleOver()
+	endsWithRefusal := c.wait == 0 || c.waitsLongerForStore()
+	return endsWithRefusal || awaitsHolder || c.waiter.isScheduleOver()
 }
 
 // awaitLimit lets a call that was passed over wait for its own limit, and returns the error of that wait. If it returned

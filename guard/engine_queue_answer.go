@@ -158,7 +158,7 @@ func (q *queue) announceHolder(held *HeldError) {
 			q.dismiss(c, c.errorFor(held))
 		case c.waiter.isScheduleOver():
 			q.withdrawIfExhausted(c)
-		case c.noteHolder(held), c.waiter.schedules != nil:
+		case c.noteHolder(held), c.waiter.schedules != nil, c.waitsLongerForStore():
 			notify(c.waiter.notified)
 		}
 	})

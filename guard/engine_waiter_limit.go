@@ -11,6 +11,9 @@ func (w *waiter) waitLimit() time.Time {
 	if w.delayed {
 		return w.began.Add(max(w.storeTimeout(), delayLimit))
 	}
+	if w.waitsLongerForStore() && w.waitsForHolder() {
+		return w.began.Add(w.wait)
+	}
 	if w.wait >= 0 {
 		return w.began.Add(w.storeTimeout())
 	}
@@ -24,6 +27,9 @@ func (w *waiter) waitLimit() time.Time {
 	}
 	return latest(w.began, w.queue.acquisition.silent).Add(outageLimit)
 }
+
+// waitsForHolder reports whether a holder is known to keep w out, or w was passed over for other calls.
+func (w *waiter) waitsForHolder() bool { return !w.isQueued() || w.queue.knownHolder(w.demand) != nil }
 
 // giveUpAt returns the earlier of w's deadline and its [waiter.waitLimit], or zero if it has neither.
 func (w *waiter) giveUpAt() time.Time {

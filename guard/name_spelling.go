@@ -15,8 +15,7 @@ import (
 // A handler with an unusual spelling holds the usual one in addition. Replacing its name instead would end the exclusion
 // with the program's other code, which may lock a padded number or an upper-case UUID as it is.
 
-// inAllSpellings returns names and their usual spellings, in the order in which handlers wait for them. All usual spellings
-// come first, so that the handlers of all spellings of an id wait in one queue. Among themselves they are in the order of [All].
+// inAllSpellings returns names and their usual spellings, in the order in which handlers wait for them.
 func inAllSpellings(names []Name) ([]Name, error) {
 	all := slices.Clone(names)
 	for _, n := range names {
@@ -26,21 +25,29 @@ func inAllSpellings(names []Name) ([]Name, error) {
 	if err != nil {
 		return nil, err
 	}
-	distance := make(map[string]int, len(sorted))
+	keys := make(map[string]string, len(sorted))
 	for _, n := range sorted {
-		distance[n.name] = n.distanceFromUsual()
+		keys[n.name] = n.spellingKey()
 	}
-	slices.SortStableFunc(sorted, func(a, b Name) int { return cmp.Compare(distance[a.name], distance[b.name]) })
+	slices.SortStableFunc(sorted, func(a, b Name) int { return cmp.Compare(keys[a.name], keys[b.name]) })
 	return sorted, nil
 }
 
-// distanceFromUsual is 0 for a name that has no other spelling, and otherwise more than that of each of its usual spellings.
-// Those can have one of their own, since 32 decimal digits are both a number and a UUID.
-func (n Name) distanceFromUsual() (distance int) {
-	for _, usual := range n.usualSpellings() {
-		distance = max(distance, usual.distanceFromUsual()+1)
+// spellingKey returns the text by which handlers sort n. It puts a part in an unusual spelling after all usual ones, so that
+// the handlers of all spellings of an id wait in one queue. Otherwise the order is that of [All].
+func (n Name) spellingKey() string {
+	const afterAnyText = "\xff" // A name is valid UTF-8, which never has this byte.
+	class, parts := n.classAndParts()
+	return class + respell(parts, func(text string) string { return strings.Repeat(afterAnyText, spelling.Distance(text)) + text })
+}
+
+// classAndParts splits n after its class, which does not come from the client and so keeps its spelling.
+func (n Name) classAndParts() (class, parts string) {
+	if n.guard.label == "" {
+		return "", n.name
 	}
-	return distance
+	end := strings.IndexByte(n.name, '/') + 1
+	return n.name[:end], n.name[end:]
 }
 
 // usualSpellings returns n with each UUID and each decimal integer in its usual form, for each way to read n. It leaves
@@ -49,11 +56,7 @@ func (n Name) usualSpellings() (names []Name) {
 	if n.check() != nil {
 		return nil
 	}
-	class, parts := "", n.name
-	if n.guard.label != "" { // The class does not come from the client, so it keeps its spelling.
-		end := strings.IndexByte(n.name, '/') + 1
-		class, parts = n.name[:end], n.name[end:]
-	}
+	class, parts := n.classAndParts()
 	for _, reading := range spelling.Readings {
 		usual := respell(parts, reading)
 		if usual != parts && len(class)+len(usual) <= maxName {
@@ -71,7 +74,7 @@ func respell(parts string, reading func(string) string) string {
 	usualFirst := first
 	text, _ := url.PathUnescape(first) // escapePart makes only valid escapes.
 	if usual := reading(text); usual != text {
-		usualFirst = usual // It needs no escapes.
+		usualFirst = usual // A usual spelling needs no escapes.
 	}
 	if !hasMore {
 		return usualFirst

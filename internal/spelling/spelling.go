@@ -14,6 +14,17 @@ var Readings = [...]func(text string) (usual string){
 	func(text string) string { return firstOf(text, integer, parsedUUID) },
 }
 
+// Distance is 0 for a text that all [Readings] leave as it is, and otherwise more than that of each of its readings. Those
+// can have a reading of their own, as 32 decimal digits do.
+func Distance(text string) (distance int) {
+	for _, reading := range Readings {
+		if usual := reading(text); usual != text {
+			distance = max(distance, Distance(usual)+1)
+		}
+	}
+	return distance
+}
+
 func firstOf(text string, kinds ...func(string) (usual string, ok bool)) string {
 	id := strings.TrimSpace(text) // Databases ignore spaces around a number, and a query decodes "+" to one.
 	for _, kind := range kinds {

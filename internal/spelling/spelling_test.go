@@ -22,6 +22,13 @@ func readingsOf(text string) (usual []string) {
 	return slices.Compact(usual)
 }
 
+func TestEachReadingIsCloserToTheUsualFormThanItsText(t *testing.T) {
+	digits := strings.Repeat("12345678", 4)
+	for text, want := range map[string]int{"42": 0, "ann": 0, uuid: 0, "042": 1, strings.ToUpper(uuid): 1, digits: 1, "0" + digits: 2} {
+		assert.Equal(t, want, spelling.Distance(text), text)
+	}
+}
+
 func TestEachSpellingHasTheUsualForm(t *testing.T) {
 	for usual, spellings := range map[string][]string{
 		"42":  {"42", "042", "+42", "+0042", " 42", "42\t", strings.Repeat("0", 100) + "42"},

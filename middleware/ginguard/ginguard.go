@@ -3,7 +3,6 @@ package ginguard
 import (
 	"fmt"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -26,8 +25,8 @@ func New(locks *guard.Guard, key httpguard.Key, opts ...httpguard.Option) gin.Ha
 // locks that names returns for it. They get the value from [httpguard.Body] with the request's context, or bind the body
 // with ShouldBindJSON. JSON does not run gin's validator. names must not keep c.
 //
-// In a GET, and for a type such as application/merge-patch+json, gin's ShouldBind reads the request's form and not its
-// body. JSON empties that form, since the ids in the query are not those that it has locked. c.Query still works.
+// In a GET, and for a type such as application/merge-patch+json, gin's ShouldBind would read the query and not the body. The
+// ids there are not those that JSON has locked, so ShouldBind then returns the error "multipart handled by MultipartReader".
 //
 // The options, status codes and panics are those of [httpguard.JSON].
 func JSON[T any](locks *guard.Guard, names func(c *gin.Context, body T) ([]guard.Name, error), opts ...httpguard.Option) gin.HandlerFunc {
@@ -40,11 +39,18 @@ func JSON[T any](locks *guard.Guard, names func(c *gin.Context, body T) ([]guard
 		all, err := names(c, body)
 		bindsForm := binding.Default(r.Method, c.ContentType()) != binding.JSON
 		if err == nil && bindsForm {
-			r.Form = url.Values{}
+			forbidFormBinding(r)
 		}
 		return all, err
 	}
 	return adapt(httpguard.JSON(locks, namesOf, opts...))
+}
+
+// forbidFormBinding makes gin's binding of forms fail for r, and leaves r.FormValue working. That binding calls
+// ParseMultipartForm, which refuses any request after a call of MultipartReader.
+func forbidFormBinding(r *http.Request) {
+	_ = r.ParseForm()          // FormValue ignores this error too.
+	_, _ = r.MultipartReader() // It returns ErrNotMultipart, and does not touch the body.
 }
 
 // Idempotent returns a middleware that runs the handlers after it at most once for each caller and

@@ -67,8 +67,9 @@ func TestShouldBindNeverReadsIDsFromTheQueryUnderJSON(t *testing.T) {
 		parsesForm := func(c *gin.Context) { assert.NoError(t, c.Request.ParseForm()) }
 		router := transfers(newLocks(t), "", func(c *gin.Context) {
 			var bound transfer
-			assert.NoError(t, c.ShouldBind(&bound))
+			assert.ErrorContains(t, c.ShouldBind(&bound), "multipart handled by MultipartReader", tc)
 			assert.Zero(t, bound, tc)
+			assert.Equal(t, "3", c.Request.FormValue("from"))
 			assert.NoError(t, c.ShouldBindJSON(&bound))
 			assert.Equal(t, transfer{"1", "2"}, bound)
 			assert.Equal(t, "3", c.Query("from"))

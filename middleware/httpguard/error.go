@@ -62,6 +62,7 @@ func Error(w http.ResponseWriter, r *http.Request, err error) {
 	if p.saysUnknown() {
 		noteLost(r)
 	}
+	noteUnusable(w, r, err)
 	reportProblem(r, p, err)
 	h := w.Header()
 	h.Del("Content-Length") // may be the handler's

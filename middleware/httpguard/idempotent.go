@@ -59,7 +59,7 @@ var errAborted = errors.New("httpguard: the handler has panicked, or aborted its
 // Every status that the handler chose is replayed, including 5xx, because a failed handler may have
 // done part of its work. The exceptions declare that it did nothing, and free the key: a 409, 429 or
 // 503 that has a Retry-After header, a 307 or 308, and what [FreeKeyIf] adds. So does the 4xx with which [New] or [JSON]
-// refuses an unusable request. A handler that chooses no status has answered 200.
+// refuses an unusable request, unless a [Respond] function writes its own. A handler that chooses no status has answered 200.
 //
 // An unfinished response, as the package comment defines it, is not stored: this request and all repeats get the 500
 // until [FreeKey] is called or keep is over.

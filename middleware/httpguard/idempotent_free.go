@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-go/holdfast/guard"
+	"github.com/holdfast-go/holdfast/internal/scope"
 )
 
 // FreeKeyIf adds to the responses that [Idempotent] does not store, so that the client can use the
@@ -30,22 +31,25 @@ func noteLost(r *http.Request) {
 	}
 }
 
-// noteBadRequest tells the middlewares around a lock that the response in w stands for a request which the lock has found
-// unusable, if err says so.
-func noteBadRequest(w http.ResponseWriter, r *http.Request, err error) {
-	if !errors.Is(err, ErrBadRequest) {
+// unusableKey leads to the [ErrBadRequest] with which a middleware refuses the request.
+type unusableKey struct{ scope.Key }
+
+// noteUnusable tells the middlewares around r that its handler has not run, if [Error] answers in w for that refusal. Any
+// other answer of a [Respond] function may be that of a handler which it has called.
+func noteUnusable(w http.ResponseWriter, r *http.Request, err error) {
+	refusal, isRefused := r.Context().Value(unusableKey{}).(error)
+	if !isRefused || !errors.Is(err, refusal) {
 		return
 	}
 	for outer := enclosing(r.Context(), w); outer != nil; outer = enclosing(outer.progress.ctx, w) {
-		outer.isBadRequest.Store(true)
+		outer.isUnusable.Store(true)
 	}
 }
 
 // freesKey reports whether the handler's response declares that it did nothing.
 func (m *idempotent) freesKey(c *capture, lost bool) bool {
 	status, header := c.chosen()
-	blamesClient := status >= http.StatusBadRequest && status < http.StatusInternalServerError
-	if blamesClient && c.out.isBadRequest.Load() { // A corrected Content-Type would otherwise get the stored 415.
+	if c.out.isUnusable.Load() { // A repeat with a corrected Content-Type would otherwise get the stored 415.
 		return true
 	}
 	switch status {

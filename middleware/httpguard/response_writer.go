@@ -26,7 +26,7 @@ type writer struct {
 	under            middleware
 	isBodyRead       bool        // The request's body has been read to its end.
 	closeNotifyTaken atomic.Bool // The handler has called CloseNotify; see abortAfterHangUp.
-	isBadRequest     atomic.Bool // A lock inside has refused the request with ErrBadRequest, so its handler has not run.
+	isUnusable       atomic.Bool // The response is the refusal of a middleware inside, see noteUnusable.
 }
 
 // wrap puts w in front of original, which answers r. w must not be copied afterwards.

@@ -140,7 +140,6 @@ func (m *route) serve(w http.ResponseWriter, r *http.Request, d demand) {
 		return
 	}
 	if d.err != nil {
-		noteBadRequest(w, r, d.err)
 		m.refuse(w, r, d.body, d.err)
 		return
 	}
@@ -239,6 +238,9 @@ func (m *route) refuse(w http.ResponseWriter, r *http.Request, body io.ReadClose
 	ctx := r.Context()
 	if mayHaveRun(r, err) { // Only the work around this middleware has run, and not its handler.
 		ctx = context.WithValue(ctx, begunKey{}, false)
+	}
+	if errors.Is(err, ErrBadRequest) {
+		ctx = context.WithValue(ctx, unusableKey{}, err)
 	}
 	m.callRespond(ctx, w, r, body, err)
 }

@@ -32,8 +32,9 @@ import (
 // [guard.All], so requests with the same names in another order do not deadlock, and a name that is there twice is held once.
 // The loss of any of them cancels the handler and gives 500, and a fence checks all their tokens. These rules differ from All's:
 //
-//   - [MaxWait] and the guard.Wait of each class count from the start of the request's wait. It can last longer by the time
-//     that the store needs for the remaining names, and by 250 ms or a few round trips for one that is held.
+//   - [MaxWait] and the guard.Wait of each class count from the start of the request's wait. Once that time is over, the
+//     request still takes the remaining names if they are free, and the store has a second to answer for each.
+//   - Free names share round trips under any wait but 0.
 //   - The time of guard.MaxHold begins when all names are held.
 //   - As under New, the handler outlasts its client, and all spellings of an id exclude each other. It is cancelled no sooner
 //     than the guard.RunToCompletion of any of its names allows.

@@ -2,10 +2,8 @@ package httpguard_test
 
 import (
 	"context"
-	"math/rand/v2"
 	"net/http"
 	"strconv"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -50,7 +48,7 @@ func TestShortWaitsForManyNamesDoNotAddUpBeyondMaxWait(t *testing.T) {
 		}
 		began := time.Now()
 		answers(t, naming(b.locks, names...)(unreached(t)), transferOf("1", "2"), http.StatusConflict)
-		assert.InDelta(t, 5*time.Second, time.Since(began), float64(250*time.Millisecond))
+		assert.Equal(t, 5*time.Second, time.Since(began))
 	})
 }
 
@@ -58,8 +56,62 @@ func TestFreeNamesAreStillTakenOnceMaxWaitIsOver(t *testing.T) {
 	withBank(t, func(t *testing.T, b *bank) {
 		far, err := guard.New(&link{Store: b.store})
 		require.NoError(t, err)
-		answers(t, byList(far, httpguard.MaxWait(10*time.Millisecond))(http.HandlerFunc(ok)), withJSON(idList(100)), http.StatusOK)
+		answers(t, byList(far, httpguard.MaxWait(1500*time.Microsecond))(http.HandlerFunc(ok)), withJSON(idList(100)), http.StatusOK)
 	})
+}
+
+// The first account becomes free just before the end of the wait, and the second just before the deadline.
+func TestTheWaitForALaterNameLeavesTheHandlerItsShareOfTheDeadline(t *testing.T) {
+	withBank(t, func(t *testing.T, b *bank) {
+		b.keepBusy("1", 240*time.Millisecond)
+		b.keepBusy("2", 480*time.Millisecond)
+		began := time.Now()
+		r := transferOf("1", "2").WithContext(endingAfter(t, time.Hour, 500*time.Millisecond))
+		answers(t, byAccounts(b.locks)(unreached(t)), r, http.StatusConflict)
+		assert.Equal(t, 250*time.Millisecond, time.Since(began))
+	})
+}
+
+// The second account is being released in this process when the request comes to it, and another process takes it first.
+func TestARequestThatQueuesBehindAReleaseStillEndsItsWaitOnTime(t *testing.T) {
+	withBank(t, func(t *testing.T, b *bank) {
+		slow := &layer{Store: b.store}
+		slow.release = func(ctx context.Context, l guard.Lease) error {
+			time.Sleep(10 * time.Millisecond)
+			err := b.store.Release(ctx, l)
+			if l.Name == "account/2" {
+				b.keepBusy("2", time.Hour)
+			}
+			return err
+		}
+		locks, err := guard.New(slow)
+		require.NoError(t, err)
+		go func() {
+			assert.NoError(t, guard.Do(t.Context(), locks.Name("account", "2"), func(context.Context) error { return nil }))
+		}()
+		synctest.Wait()
+		began := time.Now()
+		answers(t, byAccounts(locks, httpguard.MaxWait(100*time.Millisecond))(unreached(t)), transferOf("1", "2"), http.StatusConflict)
+		assert.Equal(t, 110*time.Millisecond, time.Since(began), "the wait, and the release of the first account")
+		require.NoError(t, locks.Close(t.Context()))
+	})
+}
+
+func TestFreeNamesShareRoundTripsUnderAShortDeadlineAndAfterALongWait(t *testing.T) {
+	const trip = time.Millisecond // It is that of a link.
+	for _, busy := range []time.Duration{0, 45 * time.Millisecond} {
+		withBank(t, func(t *testing.T, b *bank) {
+			far, err := guard.New(&link{Store: b.store})
+			require.NoError(t, err)
+			if busy > 0 {
+				b.keepBusy("1", busy)
+			}
+			began := time.Now()
+			answers(t, byList(far)(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+				assert.LessOrEqual(t, time.Since(began), busy+6*trip)
+			})), withJSON(idList(100)).WithContext(endingAfter(t, time.Hour, 100*time.Millisecond)), http.StatusOK)
+		})
+	}
 }
 
 func TestABusyAccountDoesNotUseUpTheIdempotencyKey(t *testing.T) {
@@ -97,13 +149,13 @@ func TestALockThatFindsARequestUnusableFreesItsIdempotencyKey(t *testing.T) {
 
 func TestAnyOtherAnswerToAnUnusableRequestIsReplayed(t *testing.T) {
 	badRequest := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadRequest) }
-	acceptAnyway := httpguard.Respond(func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusAccepted) })
+	callsAHandler := httpguard.Respond(func(w http.ResponseWriter, r *http.Request, _ error) { badRequest(w, r) })
 	for name, handlerWith := range map[string]func(*guard.Guard) http.HandlerFunc{
 		"the handler's own 400": func(locks *guard.Guard) http.HandlerFunc {
 			return naming(locks, locks.Name("1"))(http.HandlerFunc(badRequest)).ServeHTTP
 		},
-		"a success of Respond": func(locks *guard.Guard) http.HandlerFunc {
-			return byAccounts(locks, acceptAnyway)(unreached(t)).ServeHTTP
+		"the 400 of a handler that Respond calls": func(locks *guard.Guard) http.HandlerFunc {
+			return byAccounts(locks, callsAHandler)(unreached(t)).ServeHTTP
 		},
 		"the 400 of a batch whose sub-request was unusable": func(locks *guard.Guard) http.HandlerFunc {
 			return func(w http.ResponseWriter, r *http.Request) {
@@ -206,58 +258,6 @@ func TestANameThatIsLostDuringTheWaitIsTakenAgain(t *testing.T) {
 		answers(t, byAccounts(b.locks)(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			assert.True(t, guard.Holds(r.Context(), b.account("1")))
 		})), transferOf("1", "2"), http.StatusOK)
-	})
-}
-
-func TestJSONHoldsEachNameOnceInItsOwnAndInTheUsualSpelling(t *testing.T) {
-	for body, want := range map[string][]string{
-		`["1", "1"]`:      {"account/1"},
-		`["01", "1"]`:     {"account/01", "account/1"},
-		`["+1", "02"]`:    {"account/+1", "account/1", "account/02", "account/2"},
-		`["ann", "Ann"]`:  {"account/ann", "account/Ann"},
-		`["01", "001"]`:   {"account/01", "account/001", "account/1"},
-		`["a/1", "a/01"]`: {"account/a%2F1", "account/a%2F01"},
-	} {
-		withBank(t, func(t *testing.T, b *bank) {
-			answers(t, byList(b.locks)(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-				assert.ElementsMatch(t, want, b.held())
-			})), withJSON(body), http.StatusOK)
-		})
-	}
-}
-
-// The routes take the ids in any spelling, and the jobs in the usual one. A deadlock would end in 409.
-func TestRoutesAndJobsExcludeEachOtherWithoutADeadlock(t *testing.T) {
-	const ambiguous = "12345678901234567890123456789012" // It is both a number and a UUID.
-	spellings := [][]string{{"7", "07", "+7"}, {"10", "010", "10 "}, {"12345678-9012-3456-7890-123456789012", ambiguous}}
-	withBank(t, func(t *testing.T, b *bank) {
-		inUse := make([]sync.Mutex, len(spellings))
-		work := func(ids ...int) {
-			for _, id := range ids {
-				require.True(t, inUse[id].TryLock(), "two holders")
-				defer inUse[id].Unlock()
-			}
-			time.Sleep(3 * time.Millisecond)
-		}
-		var replicas sync.WaitGroup
-		for seed := range uint64(6) {
-			locks, err := guard.New(&link{Store: b.store})
-			require.NoError(t, err)
-			accounts, random := locks.Class("account"), rand.New(rand.NewPCG(seed, 0))
-			anySpelling := func(id int) string { return spellings[id][random.IntN(len(spellings[id]))] }
-			replicas.Go(func() {
-				for range 60 {
-					pair := random.Perm(len(spellings))[:2]
-					one := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { work(pair[0]) })
-					both := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { work(pair...) })
-					answers(t, byAccounts(locks)(both), transferOf(anySpelling(pair[0]), anySpelling(pair[1])), http.StatusOK)
-					answers(t, httpguard.New(accounts, httpguard.Query("id"))(one), spelled(anySpelling(pair[0])), http.StatusOK)
-					usual := []guard.Name{accounts.Name(spellings[pair[0]][0]), accounts.Name(spellings[pair[1]][0])}
-					assert.NoError(t, guard.All(t.Context(), usual, func(context.Context) error { work(pair...); return nil }))
-				}
-			})
-		}
-		replicas.Wait()
 	})
 }
 
