@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -82,6 +83,12 @@ var plainWays = []way{
 	{name: "httpguard.New", run: func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
 		return w.serve(ctx, lockRoute(g), fn)
 	}},
+	{name: "httpguard.JSON", run: func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
+		names := func(*http.Request, struct{}) ([]guard.Name, error) {
+			return []guard.Name{g.Name("x"), g.Name("y")}, nil
+		}
+		return w.serve(ctx, httpguard.JSON(g, names, httpguard.MaxWait(time.Minute)), fn)
+	}},
 	{name: "tracked httpguard.New", run: func(ctx context.Context, w *world, g *guard.Guard, fn work) error {
 		return w.serve(ctx, func(h http.Handler) http.Handler { return httpguard.Track(g)(lockRoute(g)(h)) }, fn)
 	}},
@@ -128,7 +135,8 @@ func runJob(opts ...job.Option) func(context.Context, *world, *guard.Guard, work
 // serve has a handler that chooses no status, which net/http takes for 200 whatever fn has returned.
 // Its own errors, as opposed to those of locks and contexts, are the only ones that it answers.
 func (w *world) serve(ctx context.Context, lock func(http.Handler) http.Handler, fn work) error {
-	r, response := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", nil), httptest.NewRecorder()
+	r, response := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", strings.NewReader("{}")), httptest.NewRecorder()
+	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("User", "ann")
 	r.Header.Set("Idempotency-Key", "k")
 	lock(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
