@@ -173,6 +173,9 @@ func (s *Store) work(name string, b *batch) {
 			u.answer(func(op *operation) bool { op.result = result{err: err}; return true })
 		}
 		if !successor.Stop() {
+			if u.sweep {
+				s.startSweep()
+			}
 			return
 		}
 	}

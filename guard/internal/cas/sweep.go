@@ -33,16 +33,22 @@ func (s *Store) sweepDue(created bool, err error) bool {
 	return full || created && s.sweeper.created.Add(1)%sweepEvery == 1
 }
 
-// startSweep does not wait, because a server may count freed room only later.
-func (s *Store) startSweep() {
+// reserveSweep reports whether there is room for another sweep. If so, Close waits for it, and startSweep must follow.
+func (s *Store) reserveSweep() bool {
 	select {
 	case s.sweeper.running <- struct{}{}:
-		go func() {
-			defer func() { <-s.sweeper.running }()
-			_ = s.request(s.life, s.backend.Sweep) // Diagnose reports a sweep that cannot work.
-		}()
+		return true
 	default:
+		return false
 	}
+}
+
+// startSweep runs a reserved sweep. It does not wait, because a server may count freed room only later.
+func (s *Store) startSweep() {
+	go func() {
+		defer func() { <-s.sweeper.running }()
+		_ = s.request(s.life, s.backend.Sweep) // Diagnose reports a sweep that cannot work.
+	}()
 }
 
 // awaitSweeps also keeps new sweeps from starting.

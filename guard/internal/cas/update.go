@@ -18,7 +18,7 @@ type update struct {
 	name  string
 	ops   []*operation
 	last  Row  // It has a record if this process has written one from which a release can start.
-	sweep bool // One is due. It begins after the answers, since its list could hold them up on a shared connection.
+	sweep bool // One is reserved. It begins after the answers, since its list could hold them up on a shared connection.
 }
 
 // answer sends the results of the operations for which done is true. It removes those, and the withdrawn ones.
@@ -180,7 +180,10 @@ func (u *update) write(row Row, data []byte, p Post, empty bool) (written bool, 
 	})
 	written = err == nil && row.Version != ""
 	if creates {
-		u.sweep = s.sweepDue(written, err) || u.sweep
+		isDue := s.sweepDue(written, err)
+		if isDue && !u.sweep { // It is reserved before the answers, since a caller may close the store right after its own.
+			u.sweep = s.reserveSweep()
+		}
 	} else {
 		s.canUpdate.Store(err == nil)
 	}
