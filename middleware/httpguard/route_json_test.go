@@ -1,6 +1,7 @@
 package httpguard_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,7 +38,8 @@ func TestAHandlerUnderJSONHoldsTheNamesAndGetsTheValueAndTheBody(t *testing.T) {
 			assert.Equal(t, transfer{"2", "1", 5}, httpguard.Body[transfer](r.Context()))
 			mirror(w, r)
 		}))
-		assert.Equal(t, body, answers(t, route, withJSON(body), http.StatusOK).Body.String())
+		echoed := answers(t, route, withJSON(body), http.StatusOK).Body.Bytes()
+		assert.True(t, bytes.Equal([]byte(body), echoed), "the body has changed to %s", echoed)
 		assert.Empty(t, b.held())
 	})
 }
