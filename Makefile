@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help test check release lint mutate newest servers pin cover fuzz bench year faults clientgo
+.PHONY: help test check release lint mutate newest servers pin cover fuzz bench features year faults clientgo
 
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-8s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -38,6 +38,9 @@ fuzz: ## run every fuzz target for FUZZTIME (30s) each
 
 bench: ## us, other lock libraries and the bare client side by side on two Redis versions, or ARGS='-against COMMIT'
 	cd internal/bench && go run . $(ARGS)
+
+features: ## round trips, allocations and time of each feature on Redis, PostgreSQL and etcd. ARGS='-f Remember' for some
+	cd internal/bench && go run ./features $(ARGS)
 
 clientgo: ## of make release: kubestore beside client-go's election: exclusion, requests and hand-over time
 	@bash .ci/setup kube-apiserver etcd

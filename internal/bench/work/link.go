@@ -54,5 +54,5 @@ func (j job) serveLink(say *gob.Encoder, heard *bufio.Reader) error {
 	if err := say.Encode(report{Addr: l.Addr().String()}); err != nil {
 		return err
 	}
-	return wire.Serve(l, j.LinkTo, j.Shape.RTT)
+	return (&wire.Link{Target: j.LinkTo, Trip: j.Shape.RTT}).Serve(l)
 }
