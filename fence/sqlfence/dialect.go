@@ -1,11 +1,15 @@
 package sqlfence
 
-import "strings"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // Dialect is the SQL that a database speaks.
 type Dialect string
 
-// PostgreSQL, MariaDB and SQLite are tested. MySQL has the same SQL as MariaDB.
+// These are the dialects. MySQL is also that of MariaDB.
 const (
 	Postgres Dialect = "postgres"
 	MySQL    Dialect = "mysql"
@@ -26,31 +30,57 @@ func (d Dialect) quote(table string) string {
 type statements struct {
 	schema string
 
-	// raise stores name, token and owner unless the row for name has a higher or the same
-	// token already. The row stays locked until the transaction ends.
+	// raise stores the name, token and owner of each row in %rows, unless the table has a higher or the same token for
+	// that name already. It locks the table's rows in the order of %rows, until the transaction ends.
 	raise string
 
-	// read returns token and owner of the row for name, as they are now. It is empty if
-	// raise returns them.
+	// row returns the placeholders of the row with that index.
+	row func(i int) string
+
+	// read returns name, token and owner of the row for one name, as they are now. It is empty if raise returns them.
 	read string
 }
 
-// upsert takes the grant from one of the two below it.
+// raiseFor returns the statement that raises n marks.
+func (s statements) raiseFor(n int) string {
+	rows := make([]string, n)
+	for i := range rows {
+		rows[i] = s.row(i)
+	}
+	return strings.Replace(s.raise, "%rows", strings.Join(rows, ", "), 1)
+}
+
+// readFor returns the statement that reads n marks. For a list after IN, MySQL may choose to scan the table, and
+// would then lock the marks of all other names too.
+func (s statements) readFor(n int) string {
+	return strings.Join(slices.Repeat([]string{s.read}, n), " UNION ALL ")
+}
+
+func numberedRow(i int) string { return fmt.Sprintf("($%d, $%d::bigint, $%d)", 3*i+1, 3*i+2, 3*i+3) }
+
+func unnumberedRow(int) string { return "(?, ?, ?)" }
+
+// upsert takes the grants from one of the two below it.
 const (
-	upsert = `INSERT INTO %table AS mark (name, token, owner) %grant
+	upsert = `INSERT INTO %table AS mark (name, token, owner) %grants
 ON CONFLICT (name) DO UPDATE SET
 	owner = CASE WHEN mark.token < excluded.token THEN excluded.owner ELSE mark.owner END,
 	token = CASE WHEN mark.token < excluded.token THEN excluded.token ELSE mark.token END
-RETURNING token, owner`
+RETURNING name, token, owner`
 
-	always = `VALUES ($1, $2, $3)`
+	always = `VALUES %rows`
 
 	// Its own renewals and its release pass FOR KEY SHARE; who grants the name to somebody else
 	// asks for the row FOR UPDATE. The advisory lock excludes nobody: it lets pgstore find this
 	// transaction in pg_locks, where row locks do not appear.
-	whileLeased = `SELECT $1, $2::bigint, $3 FROM %leases lease, pg_try_advisory_xact_lock_shared(hashtextextended(name, lease.tableoid::bigint))
-WHERE name = $1 AND owner NOT IN ('', 'rest') AND $2::bigint BETWEEN token AND token + 63 AND expires > extract(epoch FROM clock_timestamp()) * 1000000
-FOR KEY SHARE`
+	//
+	// The lateral subquery runs once for each grant, in their order. With a plain join the planner could
+	// reorder the grants, or take the advisory locks of other names.
+	whileLeased = `SELECT presented.* FROM (VALUES %rows) presented (name, token, owner), LATERAL (
+	SELECT FROM %leases lease, pg_try_advisory_xact_lock_shared(hashtextextended(lease.name, lease.tableoid::bigint))
+	WHERE lease.name = presented.name AND lease.owner NOT IN ('', 'rest') AND presented.token BETWEEN lease.token AND lease.token + 63
+		AND lease.expires > extract(epoch FROM clock_timestamp()) * 1000000
+	FOR KEY SHARE) leased`
 )
 
 var dialects = map[Dialect]statements{
@@ -61,6 +91,7 @@ var dialects = map[Dialect]statements{
 	owner text NOT NULL
 )`,
 		raise: upsert,
+		row:   numberedRow,
 	},
 	SQLite: {
 		schema: `CREATE TABLE IF NOT EXISTS %table (
@@ -69,6 +100,7 @@ var dialects = map[Dialect]statements{
 	owner TEXT NOT NULL
 )`,
 		raise: upsert,
+		row:   unnumberedRow,
 	},
 	MySQL: {
 		schema: `CREATE TABLE IF NOT EXISTS %table (
@@ -78,10 +110,12 @@ var dialects = map[Dialect]statements{
 ) ENGINE = InnoDB`,
 		// INSERT IGNORE and an UPDATE would not do: the first takes a shared lock, and two
 		// transactions that then want an exclusive one are a deadlock. Assignments are made
-		// from left to right, so the token comes last.
-		raise: `INSERT INTO %table (name, token, owner) VALUES (?, ?, ?)
-ON DUPLICATE KEY UPDATE owner = IF(token < ?, ?, owner), token = GREATEST(token, ?)`,
+		// from left to right, so the token comes last. MySQL would prefer an alias of the row to
+		// the function VALUES, but MariaDB has none.
+		raise: `INSERT INTO %table (name, token, owner) VALUES %rows
+ON DUPLICATE KEY UPDATE owner = IF(token < VALUES(token), VALUES(owner), owner), token = GREATEST(token, VALUES(token))`,
+		row: unnumberedRow,
 		// Without FOR UPDATE it may read what was there when the transaction began.
-		read: `SELECT token, owner FROM %table WHERE name = ? FOR UPDATE`,
+		read: `(SELECT name, token, owner FROM %table WHERE name = ? FOR UPDATE)`,
 	},
 }

@@ -55,11 +55,10 @@ package sqlfence
 import (
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/holdfast-go/holdfast/fence"
 )
@@ -88,15 +87,15 @@ func New(d Dialect, table string, opts ...Option) (*Fence, error) {
 	if !tableName.MatchString(table) {
 		return nil, fmt.Errorf("sqlfence: %q is no name for a table", table)
 	}
-	grant := always
+	grants := always
 	for _, o := range opts {
 		if d != Postgres || !tableName.MatchString(o.leases) {
 			return nil, fmt.Errorf("sqlfence: no table %q of leases in %s", o.leases, d)
 		}
-		grant = strings.ReplaceAll(whileLeased, "%leases", d.quote(o.leases))
+		grants = strings.ReplaceAll(whileLeased, "%leases", d.quote(o.leases))
 	}
 	for _, statement := range []*string{&of.schema, &of.raise, &of.read} {
-		*statement = strings.NewReplacer("%table", d.quote(table), "%grant", grant).Replace(*statement)
+		*statement = strings.NewReplacer("%table", d.quote(table), "%grants", grants).Replace(*statement)
 	}
 	return &Fence{of}, nil
 }
@@ -118,41 +117,44 @@ func (f *Fence) Schema() string { return f.sql.schema }
 // Another transaction that raises the same mark waits until tx has ended. So inside tx do not
 // wait for a service that raises it, too: it would wait for tx.
 //
-// Under several locks it raises the marks of all of them, see fence.Grants.
+// Under several locks it raises the marks of all of them, see fence.Grants. One statement raises up to 256,
+// and always in the order of their names, so two transactions that need the same marks do not deadlock.
 func (f *Fence) Raise(ctx context.Context, tx *sql.Tx) error {
 	return f.RaiseIn(ctx, tx)
 }
 
-func (f *Fence) raise(ctx context.Context, store raiser) error {
-	grants, err := fence.Grants(ctx)
-	if err != nil {
-		return err
+// marksAtOnce keeps a statement's 768 parameters below the smallest limit, which is the 999 of some builds of SQLite.
+//
+// Source: SQLITE_MAX_VARIABLE_NUMBER, https://www.sqlite.org/limits.html
+const marksAtOnce = 256
+
+// raise keeps the higher one of each mark and its grant, and then looks which one it was.
+func raise(ctx context.Context, store raiser, grants []fence.Grant) error {
+	sorted := make([]fence.Grant, len(grants))
+	for i, grant := range grants {
+		sorted[i] = grant.Public()
+	}
+	slices.SortFunc(sorted, func(a, b fence.Grant) int { return strings.Compare(a.Name, b.Name) })
+	marks := make(map[string]fence.Grant, len(grants))
+	for part := range slices.Chunk(sorted, marksAtOnce) {
+		stored, err := store(ctx, part)
+		if err != nil {
+			return fmt.Errorf("sqlfence: %w", err)
+		}
+		for _, mark := range stored {
+			marks[mark.Name] = mark
+		}
 	}
 	for _, grant := range grants {
-		if err := raiseTo(ctx, store, grant); err != nil {
+		mark, isLeased := marks[grant.Name]
+		if !isLeased {
+			return fmt.Errorf("sqlfence: %w", &fence.StaleError{Name: grant.Name, Presented: grant.Token})
+		}
+		if err := fence.Check(mark, grant); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// raiseTo keeps the higher one of the mark and the grant, and looks which one it was.
-func raiseTo(ctx context.Context, store raiser, grant fence.Grant) error {
-	mark, err := store(ctx, grant.Public())
-	if errors.Is(err, sql.ErrNoRows) {
-		err = &fence.StaleError{Name: grant.Name, Presented: grant.Token}
-	}
-	if err != nil {
-		return fmt.Errorf("sqlfence: %w", err)
-	}
-	return fence.Check(mark, grant)
-}
-
-// opened marks the context of a transaction. Its value says whether that has ended.
-type opened struct {
-	fence *Fence
-	db    *sql.DB
-	lock  string
 }
 
 // InTx runs fn in a transaction that is fenced by the lock that ctx is under: it
@@ -173,23 +175,17 @@ func (f *Fence) InTx(ctx context.Context, db *sql.DB, fn func(context.Context, *
 	if err != nil {
 		return err
 	}
-	var ended atomic.Bool // fn may pass its context to work that runs after the commit.
-	defer ended.Store(true)
-	inside := ctx
-	for _, grant := range grants {
-		here := opened{f, db, grant.Name}
-		if other, nested := ctx.Value(here).(*atomic.Bool); nested && !other.Load() {
-			return fmt.Errorf("sqlfence: a transaction under the lock %q is open already, and this one would wait for it: "+
-				"use the first one, or select other locks with fence.By", grant.Name)
-		}
-		inside = context.WithValue(inside, here, &ended)
+	inside, end, err := f.open(ctx, db, grants)
+	if err != nil {
+		return err
 	}
+	defer end()
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
 		return err
 	}
 	defer tx.Rollback() //nolint:errcheck // does nothing after Commit
-	if err := f.raise(ctx, f.viaSQL(tx)); err != nil {
+	if err := raise(ctx, f.viaSQL(tx), grants); err != nil {
 		_ = tx.Rollback() // observers may want the connection
 		return fence.Report(ctx, err)
 	}

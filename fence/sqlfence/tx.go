@@ -28,7 +28,7 @@ func (f *Fence) RaiseIn(ctx context.Context, tx Querier) error {
 	if _, ok := tx.(driver.Tx); !ok {
 		return fmt.Errorf("sqlfence: %T is not a transaction: begin one and pass that", tx)
 	}
-	return fence.Report(ctx, f.raise(ctx, f.viaSQL(tx)))
+	return raiseAndReport(ctx, f.viaSQL(tx))
 }
 
 // PgxTx is the part of pgx.Tx that [RaisePgx] needs. R is pgx.Row, which the compiler infers.
@@ -43,40 +43,73 @@ type PgxTx[R any] interface {
 //
 //	err := sqlfence.RaisePgx(ctx, fences, tx)
 func RaisePgx[R interface{ Scan(dest ...any) error }](ctx context.Context, f *Fence, tx PgxTx[R]) error {
-	return fence.Report(ctx, f.raise(ctx, func(ctx context.Context, g fence.Grant) (highest fence.Grant, err error) {
-		err = tx.QueryRow(ctx, f.sql.raise, g.Name, int64(g.Token), g.Owner).Scan(&highest.Token, &highest.Owner)
-		return highest, err
-	}))
+	return raiseAndReport(ctx, func(ctx context.Context, grants []fence.Grant) ([]fence.Grant, error) {
+		var (
+			names, owners []string
+			tokens        []int64
+		)
+		inOneRow := "WITH raised AS (" + f.sql.raiseFor(len(grants)) + ") SELECT array_agg(name), array_agg(token), array_agg(owner) FROM raised"
+		if err := tx.QueryRow(ctx, inOneRow, rowsOf(grants)...).Scan(&names, &tokens, &owners); err != nil {
+			return nil, err
+		}
+		marks := make([]fence.Grant, len(names))
+		for i := range marks {
+			marks[i] = fence.Grant{Name: names[i], Token: fence.Token(tokens[i]), Owner: owners[i]}
+		}
+		return marks, nil
+	})
 }
 
-// raiser stores a grant unless a higher token is stored, and returns the stored token and owner.
-// Its error matches sql.ErrNoRows if [Leases] is set and the lease is over.
-type raiser func(context.Context, fence.Grant) (highest fence.Grant, err error)
+// raiser stores each grant unless a higher token is stored for its name, and returns the marks in any order.
+// With [Leases] it returns none for a lease that is over.
+type raiser func(context.Context, []fence.Grant) (marks []fence.Grant, err error)
+
+func raiseAndReport(ctx context.Context, store raiser) error {
+	grants, err := fence.Grants(ctx)
+	if err != nil {
+		return err
+	}
+	return fence.Report(ctx, raise(ctx, store, grants))
+}
 
 func (f *Fence) viaSQL(tx Querier) raiser {
-	return func(ctx context.Context, g fence.Grant) (fence.Grant, error) {
-		token := int64(g.Token)
+	return func(ctx context.Context, grants []fence.Grant) ([]fence.Grant, error) {
+		upsert := f.sql.raiseFor(len(grants))
 		if f.sql.read == "" {
-			return queryGrant(ctx, tx, f.sql.raise, g.Name, token, g.Owner)
+			return queryMarks(ctx, tx, upsert, rowsOf(grants))
 		}
-		if _, err := tx.ExecContext(ctx, f.sql.raise, g.Name, token, g.Owner, token, g.Owner, token); err != nil {
-			return fence.Grant{}, err
+		if _, err := tx.ExecContext(ctx, upsert, rowsOf(grants)...); err != nil {
+			return nil, err
 		}
-		return queryGrant(ctx, tx, f.sql.read, g.Name)
+		names := make([]any, len(grants))
+		for i, g := range grants {
+			names[i] = g.Name
+		}
+		return queryMarks(ctx, tx, f.sql.readFor(len(grants)), names)
 	}
 }
 
-// queryGrant avoids QueryRowContext: when GORM cannot prepare a statement, that method drops
-// the error and returns a Row whose Scan panics.
-func queryGrant(ctx context.Context, tx Querier, query string, args ...any) (g fence.Grant, err error) {
+// rowsOf returns the arguments for [statements.raiseFor].
+func rowsOf(grants []fence.Grant) []any {
+	args := make([]any, 0, 3*len(grants))
+	for _, g := range grants {
+		args = append(args, g.Name, int64(g.Token), g.Owner)
+	}
+	return args
+}
+
+func queryMarks(ctx context.Context, tx Querier, query string, args []any) (marks []fence.Grant, err error) {
 	rows, err := tx.QueryContext(ctx, query, args...)
 	if err != nil {
-		return g, err
+		return nil, err
 	}
 	defer func() { err = cmp.Or(err, rows.Close()) }()
-	if !rows.Next() {
-		return g, cmp.Or(rows.Err(), sql.ErrNoRows)
+	var mark fence.Grant
+	for rows.Next() {
+		if err := rows.Scan(&mark.Name, &mark.Token, &mark.Owner); err != nil {
+			return nil, err
+		}
+		marks = append(marks, mark)
 	}
-	err = rows.Scan(&g.Token, &g.Owner)
-	return g, err
+	return marks, rows.Err()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"strconv"
 	"testing"
 	"time"
 
@@ -105,6 +106,36 @@ func TestATransactionWhoseLeaseIsOverIsRefused(t *testing.T) {
 	now.Rest = time.Hour
 	require.NoError(t, s.Release(t.Context(), now))
 	require.ErrorIs(t, raise(holding(t, now, 63)), fence.ErrStale, "the name rests")
+}
+
+func TestATransactionReliesOnEachOfAHundredLeasesAndOnNoOther(t *testing.T) {
+	dsn, db, f := pinning(t)
+	s := newStore(t, "pgx", dsn)
+	leases, ctx := make([]guard.Lease, 100), t.Context()
+	for i := range leases {
+		l, err := s.Acquire(ctx, request(strconv.Itoa(i)))
+		require.NoError(t, err)
+		leases[i], ctx = l, fence.NewContext(ctx, fence.Grant{Name: l.Name, Token: l.Token, Owner: l.Owner}, nil)
+	}
+	_, err := s.Acquire(ctx, request("another"))
+	require.NoError(t, err)
+	_, err = db.ExecContext(ctx, "ANALYZE holdfast")
+	require.NoError(t, err)
+
+	require.NoError(t, f.InTx(ctx, db, func(ctx context.Context, _ *sql.Tx) error {
+		var advisoryLocks int
+		var unlocked string
+		err := db.QueryRowContext(ctx, `SELECT (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'), string_agg(name, ' ')
+			FROM (SELECT name FROM holdfast FOR UPDATE SKIP LOCKED) rest`).Scan(&advisoryLocks, &unlocked)
+		assert.Equal(t, len(leases), advisoryLocks)
+		assert.Equal(t, "another", unlocked)
+		return err
+	}))
+
+	require.NoError(t, s.Release(ctx, leases[57]))
+	var stale *fence.StaleError
+	require.ErrorAs(t, f.InTx(ctx, db, func(context.Context, *sql.Tx) error { return nil }), &stale)
+	assert.Equal(t, fence.StaleError{Name: "57", Presented: leases[57].Token}, *stale)
 }
 
 // It is the lock that has to be beside the data.

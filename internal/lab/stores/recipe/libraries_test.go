@@ -3,6 +3,7 @@ package recipe_test
 import (
 	"context"
 	"database/sql"
+	"strconv"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -98,6 +99,22 @@ func checkFencing(t *testing.T, d sqlfence.Dialect, db *sql.DB, run library) {
 	assert.NoError(t, fences.InTx(late, db, func(context.Context, *sql.Tx) error { return nil }), "a holder may mix libraries")
 	assert.ErrorIs(t, run(t.Context(), fences, nothing), fence.ErrMissing)
 	assert.ErrorContains(t, run(late, newFence(t, d, "not_migrated"), nothing), "not_migrated")
+
+	require.NoError(t, run(underMany(t, 5), fences, nothing))
+	one := fence.Grant{Name: t.Name() + "/57", Token: 9, Owner: "later"}
+	require.NoError(t, run(fence.NewContext(t.Context(), one, nil), fences, nothing))
+	var stale *fence.StaleError
+	require.ErrorAs(t, run(underMany(t, 5), fences, nothing), &stale)
+	assert.Equal(t, fence.StaleError{Name: one.Name, Presented: 5, Seen: 9}, *stale)
+}
+
+// underMany returns a context with more grants than one statement raises.
+func underMany(t *testing.T, token fence.Token) context.Context {
+	ctx := t.Context()
+	for i := range 300 {
+		ctx = fence.NewContext(ctx, fence.Grant{Name: t.Name() + "/" + strconv.Itoa(i), Token: token, Owner: "many"}, nil)
+	}
+	return ctx
 }
 
 func TestLibrariesAreFencedOnPostgreSQL(t *testing.T) {

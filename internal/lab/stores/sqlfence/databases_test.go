@@ -27,6 +27,20 @@ type database struct {
 
 	fences *sqlfence.Fence
 	level  sql.IsolationLevel
+
+	dialect      sqlfence.Dialect
+	countBlocked string // It selects the number of transactions that wait for a row, and is empty for SQLite.
+}
+
+// withTable returns db with a new table of marks.
+func (db database) withTable(t *testing.T, table string) database {
+	t.Helper()
+	var err error
+	db.fences, err = sqlfence.New(db.dialect, table)
+	require.NoError(t, err)
+	_, err = db.ExecContext(t.Context(), db.fences.Schema())
+	require.NoError(t, err)
+	return db
 }
 
 var all = []sql.IsolationLevel{sql.LevelReadUncommitted, sql.LevelReadCommitted, sql.LevelRepeatableRead, sql.LevelSerializable}
@@ -47,26 +61,40 @@ func TestRealDatabases(t *testing.T) {
 		{"InTx within InTx is refused", inTxWithinInTxIsRefused},
 		{"a stale holder of an outer lock is refused", staleOuterLockIsRefused},
 		{"an outer lock allows one transaction at a time", outerLockAllowsOneTransactionAtATime},
+		{"InTx is refused inside any open transaction with its lock", outerTransactionsCountToo},
+		{"one stale token among many refuses the whole", oneStaleTokenRefusesAll},
+		{"the same names in opposite orders do not deadlock", oppositeOrdersDoNotDeadlock},
+		{"the marks of other names stay unlocked", otherMarksStayUnlocked},
 	}
+	const (
+		blockedInPostgres = "SELECT count(*) FROM pg_locks WHERE NOT granted"
+		blockedInMariaDB  = "SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'Innodb_row_lock_current_waits'"
+		blockedInMySQL    = "SELECT count(*) FROM performance_schema.data_locks WHERE lock_status = 'WAITING'"
+	)
 	for _, d := range []struct {
-		dialect sqlfence.Dialect
-		open    func(t *testing.T) (*sql.DB, error)
-		levels  []sql.IsolationLevel
+		name         string
+		dialect      sqlfence.Dialect
+		countBlocked string
+		open         func(t *testing.T) (*sql.DB, error)
+		levels       []sql.IsolationLevel
 	}{
-		{sqlfence.Postgres, func(t *testing.T) (*sql.DB, error) {
+		{"postgres", sqlfence.Postgres, blockedInPostgres, func(t *testing.T) (*sql.DB, error) {
 			pool, err := pgxpool.New(t.Context(), postgres.Start(t))
 			require.NoError(t, err)
 			t.Cleanup(pool.Close)
 			return stdlib.OpenDBFromPool(pool), nil
 		}, all},
-		{sqlfence.MySQL, func(t *testing.T) (*sql.DB, error) {
+		{"mysql", sqlfence.MySQL, blockedInMySQL, func(t *testing.T) (*sql.DB, error) {
+			return sql.Open("mysql", mysqlserver.Use(t, mysqlserver.MySQL, mysqlserver.NoSync).DSN())
+		}, all},
+		{"mariadb", sqlfence.MySQL, blockedInMariaDB, func(t *testing.T) (*sql.DB, error) {
 			return sql.Open("mysql", mysqlserver.Use(t, mysqlserver.MariaDB, mysqlserver.NoSync).DSN())
 		}, all},
-		{sqlfence.SQLite, func(t *testing.T) (*sql.DB, error) {
+		{"sqlite", sqlfence.SQLite, "", func(t *testing.T) (*sql.DB, error) {
 			return sql.Open("sqlite", "file:"+filepath.Join(t.TempDir(), "db")+"?_pragma=busy_timeout(1000)")
 		}, []sql.IsolationLevel{sql.LevelDefault}},
 	} {
-		t.Run(string(d.dialect), func(t *testing.T) {
+		t.Run(d.name, func(t *testing.T) {
 			db, err := d.open(t)
 			require.NoError(t, err)
 			t.Cleanup(func() { _ = db.Close() })
@@ -79,15 +107,11 @@ func TestRealDatabases(t *testing.T) {
 			_, err = db.Exec("CREATE TABLE accounts (name VARCHAR(200) PRIMARY KEY, balance BIGINT NOT NULL)")
 			require.NoError(t, err)
 			t.Run("a table may have a reserved word for its name", func(t *testing.T) {
-				reserved, err := sqlfence.New(d.dialect, "Order")
-				require.NoError(t, err)
-				_, err = db.ExecContext(t.Context(), reserved.Schema())
-				require.NoError(t, err)
-				tokensMayNotFall(t, database{db, reserved, sql.LevelDefault})
+				tokensMayNotFall(t, database{DB: db, dialect: d.dialect}.withTable(t, "Order"))
 			})
 			for _, level := range d.levels {
 				for _, promise := range promises {
-					db := database{db, fences, level}
+					db := database{db, fences, level, d.dialect, d.countBlocked}
 					t.Run(level.String()+"/"+promise.name, func(t *testing.T) { promise.test(t, db) })
 					db.awaitIdle(t)
 				}
