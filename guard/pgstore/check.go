@@ -60,7 +60,7 @@ func (s *Store) deleteProbes(ctx context.Context, table string) {
 	query := fmt.Sprintf(`DELETE FROM %[1]s WHERE name IN (
 		SELECT name FROM %[1]s WHERE name > $1 AND name < $1 || '~' AND expires <= %[2]s FOR UPDATE SKIP LOCKED)`,
 		s.qualified(table), s.qualified("holdfast_now()"))
-	_ = s.run(ctx, statement{query: query, bind: func() ([]any, [][]any) { return []any{"holdfast%check/"}, nil }})
+	_ = s.run(ctx, &single{query: query, args: []any{"holdfast%check/"}})
 }
 
 // settingsQuery needs no rights. Logical subscribers are no standbys, since they are not promoted.

@@ -36,6 +36,7 @@ type pool struct {
 	kept    atomic.Pointer[keptConn]
 	redial  atomic.Pointer[time.Time] // No connection is opened before this.
 	served  atomic.Int64              // statements that have succeeded
+	flights atomic.Int32              // statements that have a connection or wait for one
 	open    context.Context           // until close
 	end     context.CancelFunc
 

@@ -29,9 +29,10 @@ func (s *Store) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.V
 		said   string
 		stored guard.Version
 	)
-	args := []any{l.Owner, l.Grace, int64(v.Version.Token), v.Version.Count, v.Keep.Microseconds(), guard.VersionTTL.Microseconds(), v.Value}
+	args := argumentsFor(l.Name).text(l.Owner).flag(l.Grace).number(int64(v.Version.Token)).number(v.Version.Count).
+		number(v.Keep.Microseconds()).number(guard.VersionTTL.Microseconds()).text(v.Value)
 	err := repeat(func() error {
-		_, err := s.save.do(ctx, l.Name, args, &said, &stored.Token, &stored.Count)
+		_, err := s.save.do(ctx, args, &said, &stored.Token, &stored.Count)
 		return err
 	})
 	if err != nil {
@@ -47,7 +48,7 @@ func (s *Store) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.V
 // Load implements [guard.Saver]. It returns [guard.ErrUnavailable] on a read-only connection, which
 // may lag behind the primary.
 func (s *Store) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) {
-	rows, now, err := s.savedRows(ctx, s.qualified("holdfast_load")+"("+s.configured("$1::text")+")", l.Name)
+	rows, now, err := savedRows(func(answer ...any) error { return s.load.read(ctx, l.Name, answer...) })
 	if err != nil {
 		return guard.Saved{}, err
 	}
@@ -76,9 +77,11 @@ func (s *Store) ListJobs(ctx context.Context, each func(name string, v guard.Sav
 
 // listPages repeats a query for rows whose names are above $1, until it returns none.
 func (s *Store) listPages(ctx context.Context, query string, each func(name string, v guard.Saved) bool) error {
+	page := "SELECT " + s.savedColumns("("+query+" ORDER BY name LIMIT 50)") // It has about 3 MiB if all values are of the largest size.
 	for last := ""; ; {
-		// A page has about 3 MiB if all values are of the largest size.
-		rows, now, err := s.savedRows(ctx, "("+query+" ORDER BY name LIMIT 50)", last)
+		rows, now, err := savedRows(func(answer ...any) error {
+			return repeat(func() error { return s.ask(ctx, page, []any{last}, answer...) })
+		})
 		if err != nil || len(rows) == 0 {
 			return err
 		}
@@ -109,15 +112,19 @@ func (r savedRow) at(now int64) guard.Saved {
 	return v
 }
 
-// savedRows returns the rows of the SQL expression from, and the server's time.
-func (s *Store) savedRows(ctx context.Context, from, arg string) ([]savedRow, int64, error) {
+// savedColumns selects the rows of the SQL expression from as JSON, and the server's time.
+func (s *Store) savedColumns(from string) string {
+	return "(SELECT coalesce(json_agg(r), '[]') FROM " + from + " r), " + s.qualified("holdfast_now()")
+}
+
+// savedRows decodes what read scans from [Store.savedColumns].
+func savedRows(read func(answer ...any) error) ([]savedRow, int64, error) {
 	var (
 		text []byte
 		now  int64
 		rows []savedRow
 	)
-	query := "SELECT coalesce(json_agg(r), '[]'), " + s.qualified("holdfast_now()") + " FROM " + from + " r"
-	if err := repeat(func() error { return s.ask(ctx, query, []any{arg}, &text, &now) }); err != nil {
+	if err := read(&text, &now); err != nil {
 		return nil, 0, explainRights(err)
 	}
 	if err := json.Unmarshal(text, &rows); err != nil {

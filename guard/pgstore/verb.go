@@ -1,17 +1,14 @@
 package pgstore
 
 import (
-	"cmp"
 	"container/list"
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/holdfast-go/holdfast/guard/internal/storekit"
-	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
 const (
@@ -25,13 +22,14 @@ const (
 // durable are the replies whose commit waits for the disk and for a synchronous standby.
 var durable = []string{"granted", "renewed", "saved"}
 
-// verb is a function of the schema. A call of it goes at once while few statements are on their way.
-// Those that come meanwhile share the next one, and so its commit, which is what takes time. No timer
+// verb is a function of the schema, or a read of one name. A call of it goes at once while few statements are on their way.
+// Those that come meanwhile share the next one, and so its round trip and its commit, which are what takes time. No timer
 // holds any back.
 type verb struct {
 	store  *Store
 	query  string // takes a JSON array of argument lists, and returns a row for each
-	urgent bool   // Its calls do not wait for a statement whose callers have all left.
+	writes bool
+	urgent bool // Its calls do not wait for a statement whose callers have all left.
 
 	// The caller of do notes a success, since only the answer shows how far the function has got.
 	access storekit.Access
@@ -50,167 +48,120 @@ type verb struct {
 func (s *Store) newVerb(columns, function string) *verb {
 	calls := s.configured("$1::json", "'lock_timeout', $2", "'idle_in_transaction_session_timeout', '10s'", "'jit', 'off'",
 		"'synchronous_commit', replace(current_setting('synchronous_commit'), 'local', 'on')")
-	return &verb{store: s, query: "SELECT " + columns +
+	return &verb{store: s, writes: true, query: "SELECT " + columns +
 		", said IN ('" + strings.Join(durable, "', '") + "') AND current_setting('synchronous_standby_names') <> '', " + identity +
 		" FROM json_array_elements(" + calls + ") a, " + s.qualified(function)}
 }
 
+// newRead returns the verb that selects columns for the name asked.key.
+//
+// The statement is planned before its settings apply, so only a low estimate keeps the server from compiling it.
+// The planner expects 10 rows of unnest, and would expect 100 of json_array_elements.
+func (s *Store) newRead(columns string) *verb {
+	return &verb{store: s, query: "SELECT " + columns + ", " + identity +
+		" FROM unnest(ARRAY(SELECT a->>0 FROM json_array_elements(" + s.configured("$1::json") + ") a)) asked (key)"}
+}
+
 type call struct {
 	ctx    context.Context // It is the caller's.
-	name   string
-	args   []any  // after the name
-	answer []any  // as for Scan, and begins with the *string for the reply
-	leave  func() // tells its statement that nobody waits for this call; nil while it is in the queue
-	done   chan error
+	args   arguments
+	answer []any         // as for Scan; that of a write begins with the *string for the reply
+	done   chan struct{} // It is closed once err is set.
+	err    error
 
-	// verb.mu protects these two.
-	sent bool // A statement with this call got a connection.
-	over bool // Its caller has returned, so it must not be sent if it has not been.
+	// verb.mu protects these three.
+	batch *batch // It is nil while the call is in the queue.
+	sent  bool   // A statement with this call got a connection.
+	over  bool   // Its caller has returned, so it must not be sent if it has not been.
 
 	replicated bool          // Its commit had to wait for a standby.
 	took       time.Duration // of its statement
 }
 
-func (c *call) isDurable() bool { return c.sent && slices.Contains(durable, *c.answer[0].(*string)) }
+func (c *call) isDurable() bool { return slices.Contains(durable, *c.answer[0].(*string)) }
+
+// read makes a call of a verb from [Store.newRead]; see [verb.do].
+func (v *verb) read(ctx context.Context, name string, answer ...any) error {
+	err := repeat(func() error {
+		_, err := v.do(ctx, argumentsFor(name), answer...)
+		return err
+	})
+	if err == nil {
+		v.access.Accepted()
+	}
+	return err
+}
 
 // do makes one call. After an error answer must not be read: the statement may still be on its way.
 // If sent is false, the call has not reached the server and never will.
-func (v *verb) do(ctx context.Context, name string, args []any, answer ...any) (sent bool, err error) {
+func (v *verb) do(ctx context.Context, args arguments, answer ...any) (sent bool, err error) {
 	if ctx.Err() != nil {
 		return false, context.Cause(ctx)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, storekit.CallLimit, errSilent)
-	defer cancel()
-	c := &call{name: name, args: args, answer: answer}
-	if sent, err = v.submit(ctx, c); err != nil || !c.replicated || c.took < confirmAfter {
+	limit := time.NewTimer(storekit.CallLimit)
+	defer limit.Stop()
+	c := v.newCall(ctx, args, answer)
+	if sent, err = v.submit(c, limit.C); err != nil || !c.replicated || c.took < confirmAfter {
 		return sent, err
 	}
 	// If the wait for a standby is cancelled, PostgreSQL reports success with a warning that database/sql
 	// does not pass on. The repeated call writes again, so its commit waits for both.
 	// Source: SyncRepWaitForLSN, https://github.com/postgres/postgres/blob/master/src/backend/replication/syncrep.c
-	_, err = v.submit(ctx, &call{name: name, args: args, answer: answer})
+	_, err = v.submit(v.newCall(ctx, args, answer), limit.C)
 	return true, err
 }
 
+func (v *verb) newCall(ctx context.Context, args arguments, answer []any) *call {
+	c := &call{ctx: ctx, args: args, done: make(chan struct{})}
+	c.answer = append(make([]any, 0, len(answer)+1), answer...)
+	if v.writes {
+		c.answer = append(c.answer, &c.replicated)
+	}
+	return c
+}
+
 // submit queues c and waits for its answer.
-func (v *verb) submit(ctx context.Context, c *call) (sent bool, err error) {
-	c.ctx, c.done = ctx, make(chan error, 1)
+func (v *verb) submit(c *call, limit <-chan time.Time) (sent bool, err error) {
 	v.mu.Lock()
 	queued := v.queue.PushBack(c)
 	v.sendLocked()
 	v.mu.Unlock()
 	answered := false
 	select {
-	case err = <-c.done:
-		answered = true
-	case <-ctx.Done():
-		err = ctx.Err()
+	case <-c.done:
+		answered, err = true, c.err
+	case <-c.ctx.Done():
+		err = c.ctx.Err()
+	case <-limit:
+		err = errSilent
 	}
-	err = v.store.explain(ctx, &v.access, err)
+	err = v.store.explain(c.ctx, &v.access, err)
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	c.over = true
 	switch {
 	case answered:
-	case c.leave != nil:
-		c.leave()
+	case c.batch != nil:
+		c.batch.leaveLocked()
 	default:
 		v.queue.Remove(queued)
 	}
 	return c.sent, err
 }
 
-// sendLocked sends what has gathered, if there is a place for one more statement. The place is free
-// again when the answer is there, when nobody waits for an urgent one, or when it takes long: others
-// must not wait for a row that is locked or a connection that is dead.
+// sendLocked sends what has gathered, if there is room for one more statement.
 func (v *verb) sendLocked() {
-	if v.flying == maxFlying || v.queue.Len() == 0 {
+	if v.queue.Len() == 0 || !v.hasRoomLocked() {
 		return
 	}
-	batch := make([]*call, min(v.queue.Len(), maxBatch))
-	for i := range batch {
-		batch[i] = v.queue.Remove(v.queue.Front()).(*call)
+	calls := make([]*call, min(v.queue.Len(), maxBatch))
+	for i := range calls {
+		calls[i] = v.queue.Remove(v.queue.Front()).(*call)
 	}
-	// No two statements wait for each other's rows if both take them in the same order.
-	slices.SortStableFunc(batch, func(a, b *call) int { return cmp.Compare(a.name, b.name) })
-	v.flying++
-	values := untraced.Background // A statement for several callers belongs in the trace of none.
-	if len(batch) == 1 {
-		values = context.WithoutCancel(batch[0].ctx)
-	}
-	ctx, cancel := context.WithCancel(values)
-	flies := true
-	land := func() {
-		if flies {
-			flies = false
-			v.flying--
-			v.sendLocked()
-		}
-	}
-	long := time.AfterFunc(doubtAfter, func() {
-		v.mu.Lock()
-		defer v.mu.Unlock()
-		land()
-	})
-	waiting := len(batch)
-	for _, c := range batch {
-		c.leave = func() {
-			if waiting--; waiting == 0 {
-				cancel()
-			}
-			if waiting == 0 && v.urgent {
-				land()
-			}
-		}
-	}
-	go func() {
-		ctx, stop := linger(ctx)
-		v.send(ctx, batch)
-		stop()
-		cancel()
-		long.Stop()
-		v.mu.Lock()
-		defer v.mu.Unlock()
-		land()
-	}()
+	v.sendBatchLocked(calls)
 }
 
-// send sends a statement. What the server refuses may be the fault of a single call, so then each goes
-// alone. So it does if a row is locked: those that the statement has locked already are in others' way.
-func (v *verb) send(ctx context.Context, batch []*call) {
-	sent := time.Now()
-	err := v.store.query(ctx, statement{
-		query:     v.query,
-		bind:      func() ([]any, [][]any) { return v.bind(batch) },
-		committed: func() bool { return slices.ContainsFunc(batch, (*call).isDurable) },
-	})
-	var alone sync.WaitGroup
-	defer alone.Wait()
-	for i, c := range batch {
-		if len(batch) > 1 && err != nil && mayBeOneCall(err) {
-			alone.Go(func() { v.send(ctx, batch[i:i+1]) })
-		} else {
-			c.took = time.Since(sent)
-			c.done <- err
-		}
-	}
-}
-
-// bind marks the calls as sent, except those whose callers have left while there was no connection.
-func (v *verb) bind(batch []*call) (args []any, answers [][]any) {
-	lists, patience := make([][]any, 0, len(batch)), "5s"
-	answers = make([][]any, 0, len(batch))
-	v.mu.Lock()
-	for _, c := range batch {
-		if c.sent = c.sent || !c.over; c.sent {
-			lists = append(lists, append([]any{c.name}, c.args...))
-			answers = append(answers, append(slices.Clip(c.answer), &c.replicated))
-		}
-	}
-	v.mu.Unlock()
-	if len(batch) > 1 {
-		patience = "300ms"
-	}
-	text, _ := json.Marshal(lists) //nolint:errchkjson // The arguments are strings, numbers and booleans.
-	return []any{string(text), patience}, answers
+// hasRoomLocked reports whether a statement may go. Reads have no commit to share, so they wait only for a connection.
+func (v *verb) hasRoomLocked() bool {
+	return v.flying < maxFlying || !v.writes && v.store.pool.flights.Load() < connections
 }
