@@ -84,7 +84,7 @@ type command struct {
 	hints   io.Writer // nowhere if nobody watches
 	wide    bool      // stdout is no terminal: nothing is shortened
 
-	onOneRedis bool // The store is a Redis or a Cluster, and no Redlock.
+	sharesRoundTrips bool // See [stores.Store].
 
 	warnOnce sync.Once // about records that cannot be read
 }
@@ -109,7 +109,7 @@ func Main(verb string, args []string) int {
 	store, err := stores.Open(c.config)
 	if err == nil {
 		defer store.Close()
-		c.onOneRedis = len(store.Redis) == 1
+		c.sharesRoundTrips = store.SharesRoundTrips
 		err = c.use(store.Locks, guard.TTL(min(changeTTL, cmp.Or(store.MaxTTL, changeTTL))))
 	}
 	if err != nil {

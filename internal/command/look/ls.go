@@ -95,10 +95,10 @@ func (c *command) lookAtAll(ctx context.Context, names []string) ([]lock, error)
 	return slices.DeleteFunc(locks, func(l lock) bool { return len(l.holders) == 0 }), context.Cause(ctx)
 }
 
-// namesAtOnce returns how many names are looked at concurrently. Requests to one Redis share round trips. On other stores
-// they would queue for a connection, and on a slow link reach their time limit there.
+// namesAtOnce returns how many names are looked at concurrently. Unless they share round trips,
+// requests queue for a connection, and on a slow link reach their time limit there.
 func (c *command) namesAtOnce() int {
-	if c.onOneRedis {
+	if c.sharesRoundTrips {
 		return 256
 	}
 	return 16

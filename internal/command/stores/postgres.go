@@ -47,10 +47,7 @@ func openPostgres(c Config, addresses []Address) (*Store, error) {
 		return nil, err
 	}
 	return &Store{
-		Locks:    store,
-		Close:    func() { _ = store.Close() },
-		Dialect:  "postgres",
-		Database: postgresDatabase(login),
+		Locks: store, Close: func() { _ = store.Close() }, SharesRoundTrips: true, Dialect: "postgres", Database: postgresDatabase(login),
 		Exec: func(ctx context.Context, script string) error {
 			conn, err := pgx.ConnectConfig(ctx, config)
 			if err != nil {

@@ -52,7 +52,7 @@ func (r *redisServer) discover() *Store {
 		}
 		return r.client
 	}
-	return &Store{Locks: locks, MaxTTL: r.maxTTL, Redis: []func(context.Context) redis.UniversalClient{client}, Close: func() {
+	return &Store{Locks: locks, SharesRoundTrips: true, MaxTTL: r.maxTTL, Redis: []func(context.Context) redis.UniversalClient{client}, Close: func() {
 		closeBriefly(r.client)
 		if c := cluster.Load(); c != nil {
 			_ = c.Close()

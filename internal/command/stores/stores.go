@@ -64,6 +64,9 @@ type Store struct {
 	// Exclusive is set if the store has no shared locks.
 	Exclusive bool
 
+	// SharesRoundTrips is set if hundreds of concurrent reads take about as many round trips as one.
+	SharesRoundTrips bool
+
 	// MaxTTL is the longest TTL that the address allows, or zero if it sets no limit.
 	MaxTTL time.Duration
 

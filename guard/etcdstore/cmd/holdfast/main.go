@@ -78,7 +78,8 @@ func open(c stores.Config, addresses []stores.Address) (*stores.Store, error) {
 		context.AfterFunc(ctx, func() { _ = client.Close() })
 		return etcdstore.New(client), nil
 	}
-	return &stores.Store{Locks: &stores.Deferred{Servers: strings.Join(a.Hosts, ","), Connect: connect}, Close: func() { cancel() }}, nil
+	locks := &stores.Deferred{Servers: strings.Join(a.Hosts, ","), Connect: connect}
+	return &stores.Store{Locks: locks, Close: func() { cancel() }, SharesRoundTrips: true}, nil
 }
 
 // login follows the password's file, and makes a login report why there is no connection, and not only that its time is up.

@@ -67,10 +67,9 @@ func TestCostsAndWaitsAreBounded(t *testing.T) {
 	})
 }
 
-// The planner's estimate for the permits of a name grows with the table. It is enough to enlarge the statistics.
-func TestSharedLocksAreNotCompiledInALargeTable(t *testing.T) {
-	t.Parallel()
-	dsn := start(t, "autovacuum=off", "shared_preload_libraries=pg_stat_statements", "pg_stat_statements.track=all")
+// withHugeStatistics has the planner take the table for huge, and the server count what it compiles.
+func withHugeStatistics(t *testing.T, dsn string) *sql.DB {
+	t.Helper()
 	db := open(t, dsn)
 	if number(t, db, "SELECT (pg_jit_available() AND current_setting('server_version_num')::int >= 150000)::int") == 0 {
 		proc.Check(t, fmt.Errorf("%w: a PostgreSQL 15 or newer with JIT, since older ones do not count its use", proc.ErrMissing))
@@ -79,6 +78,14 @@ func TestSharedLocksAreNotCompiledInALargeTable(t *testing.T) {
 		INSERT INTO holdfast (name, expires) SELECT md5(i::text), holdfast_now() FROM generate_series(1, 1000) i;
 		ANALYZE holdfast;
 		UPDATE pg_class SET reltuples = 1e10 WHERE relname = 'holdfast'`)
+	return db
+}
+
+// The planner's estimate for the permits of a name grows with the table.
+func TestSharedLocksAreNotCompiledInALargeTable(t *testing.T) {
+	t.Parallel()
+	dsn := start(t, "autovacuum=off", "shared_preload_libraries=pg_stat_statements", "pg_stat_statements.track=all")
+	db := withHugeStatistics(t, dsn)
 	const compiled = "SELECT coalesce(sum(jit_functions), 0) FROM pg_stat_statements WHERE query LIKE '%holdfast p%'"
 
 	s := newStore(t, "pgx", dsn)
@@ -90,4 +97,23 @@ func TestSharedLocksAreNotCompiledInALargeTable(t *testing.T) {
 
 	execute(t, db, "SELECT holdfast_tally('x', 0)")
 	assert.Positive(t, number(t, db, compiled), "the control, without the store's settings")
+}
+
+// A read is planned before it can turn JIT off, so its estimate must not grow with the table.
+func TestReadsAreNotCompiledInALargeTable(t *testing.T) {
+	t.Parallel()
+	dsn := start(t, "autovacuum=off", "shared_preload_libraries=pg_stat_statements")
+	db := withHugeStatistics(t, dsn)
+	s := newStore(t, "pgx", dsn)
+	granted(t, s, permit(t, 2))
+	for range 10 { // The sixth may get the generic plan.
+		holders, _, err := s.Inspect(t.Context(), t.Name())
+		require.NoError(t, err)
+		require.Len(t, holders, 1)
+		_, err = s.Load(t.Context(), guard.Lease{Name: t.Name()})
+		require.NoError(t, err)
+	}
+	const reads = " FROM pg_stat_statements WHERE query LIKE '%asked (key)'"
+	assert.Equal(t, 20, number(t, db, "SELECT sum(calls)"+reads))
+	assert.Zero(t, number(t, db, "SELECT sum(jit_functions)"+reads))
 }

@@ -62,6 +62,7 @@ func TestRealDatabases(t *testing.T) {
 		{"a stale holder of an outer lock is refused", staleOuterLockIsRefused},
 		{"an outer lock allows one transaction at a time", outerLockAllowsOneTransactionAtATime},
 		{"InTx is refused inside any open transaction with its lock", outerTransactionsCountToo},
+		{"one statement raises 256 marks", marksShareStatements},
 		{"one stale token among many refuses the whole", oneStaleTokenRefusesAll},
 		{"the same names in opposite orders do not deadlock", oppositeOrdersDoNotDeadlock},
 		{"the marks of other names stay unlocked", otherMarksStayUnlocked},

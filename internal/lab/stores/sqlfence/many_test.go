@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/holdfast-go/holdfast/fence"
+	"github.com/holdfast-go/holdfast/fence/sqlfence"
 )
 
 // manyNames returns n names, which also have what a statement must not take for SQL.
@@ -154,4 +155,35 @@ func outerTransactionsCountToo(t *testing.T, db database) {
 		})
 	})
 	require.ErrorContains(t, err, strconv.Quote(names[0])+" is open already")
+}
+
+// countingTx counts the statements of a transaction.
+type countingTx struct {
+	*sql.Tx
+
+	statements int
+}
+
+func (c *countingTx) ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error) {
+	c.statements++
+	return c.Tx.ExecContext(ctx, query, args...)
+}
+
+func (c *countingTx) QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error) {
+	c.statements++
+	return c.Tx.QueryContext(ctx, query, args...)
+}
+
+func marksShareStatements(t *testing.T, db database) {
+	for names, upserts := range map[int]int{1: 1, 100: 1, 256: 1, 257: 2} {
+		ctx := underAll(t.Context(), manyNames(t, names), 5)
+		tx := &countingTx{Tx: db.begin(ctx, t)}
+		require.NoError(t, db.fences.RaiseIn(ctx, tx))
+		require.NoError(t, tx.Rollback())
+		want := upserts
+		if db.dialect == sqlfence.MySQL { // A read follows each upsert.
+			want *= 2
+		}
+		assert.Equal(t, want, tx.statements, "%d names", names)
+	}
 }
