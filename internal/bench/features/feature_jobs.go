@@ -11,6 +11,8 @@ import (
 var jobFeatures = []feature{
 	{name: "`job.RunDue`, runs", sizes: oneAndAHundredCalls, setUp: onName(runDue(true))},
 	{name: "`job.RunDue`, skips", sizes: oneAndAHundredCalls, prepare: byOther(runDue(true)), setUp: onName(runDue(false))},
+	{name: "`job.RunNow`", sizes: oneAndAHundredCalls, prepare: byOther(runDue(true)), setUp: onName(runNow)},
+	{name: "`job.Pause`", sizes: oneAndAHundredCalls, prepare: byOther(runDue(true)), setUp: onName(job.Pause)},
 	{name: "`job.Status`", sizes: oneAndAHundredCalls, prepare: byOther(runDue(true)), setUp: onName(status)},
 	{name: "`job.List`", sizes: sizes("idle jobs", 10, 1000), fill: finishJobs, setUp: listJobs(job.Succeeded)},
 	{name: "`job.List`", sizes: sizes("running jobs", 10, 1000), fill: startJobs, setUp: listJobs(job.Running)},
@@ -34,6 +36,10 @@ func runDue(runs bool) func(context.Context, guard.Name) error {
 		ran, err := runJob(ctx, name, func() {})
 		return expect(runs, ran, err)
 	}
+}
+
+func runNow(ctx context.Context, name guard.Name) error {
+	return job.RunNow(ctx, name, func(context.Context, time.Time) error { return nil })
 }
 
 func status(ctx context.Context, name guard.Name) error {

@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	"sync"
 	"time"
 
+	"github.com/holdfast-go/holdfast/fence"
 	"github.com/holdfast-go/holdfast/guard"
 )
 
@@ -16,13 +18,23 @@ var lockFeatures = []feature{
 	{name: "`Try`, held", sizes: oneAndAHundredCalls, prepare: hold, setUp: onName(tryInVain)},
 	{name: "`Lead`", sizes: oneAndAHundredCalls, setUp: onName(lead)},
 	{name: "`Holder`", sizes: oneAndAHundredCalls, prepare: hold, setUp: onName(findHolder)},
+	{name: "`Break`", sizes: oneAndAHundredCalls, prepare: hold, setUp: breakLock},
 	{name: "`All`", sizes: sizes("names", 2, 100, 1000), setUp: all},
 }
 
+// heldWith has the fence.Token of each name that [hold] has taken.
+var heldWith sync.Map
+
 // hold takes a lock until the store is reset.
 func hold(ctx context.Context, other *replica, name string, _ int) error {
-	_, err := other.store.Acquire(ctx, guard.Request{Name: name, Owner: rand.Text()[:22], Label: "other", TTL: time.Hour})
+	lease, err := other.store.Acquire(ctx, guard.Request{Name: name, Owner: rand.Text()[:22], Label: "other", TTL: time.Hour})
+	heldWith.Store(name, lease.Token)
 	return err
+}
+
+func tokenOf(name string) fence.Token {
+	token, _ := heldWith.Load(name)
+	return token.(fence.Token)
 }
 
 func holdMany(ctx context.Context, other *replica, n int) error {
@@ -49,6 +61,12 @@ func tryInVain(ctx context.Context, name guard.Name) error {
 func findHolder(ctx context.Context, name guard.Name) error {
 	_, held, err := guard.Holder(ctx, name)
 	return expect(true, held, err)
+}
+
+func breakLock(_ context.Context, r *replica, _ int) (call, error) {
+	return func(ctx context.Context, name string) error {
+		return guard.Break(ctx, r.locks.Name(name), tokenOf(name))
+	}, nil
 }
 
 func all(_ context.Context, r *replica, n int) (call, error) {

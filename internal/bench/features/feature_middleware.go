@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/middleware/grpcguard"
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
+	"github.com/holdfast-go/holdfast/middleware/lockpage"
 )
 
 var middlewareFeatures = []feature{
@@ -26,6 +27,7 @@ var middlewareFeatures = []feature{
 	{name: "`Idempotent`, a replay", sizes: oneAndAHundredCalls, prepare: firstRequest, setUp: idempotentRoute(false)},
 	{name: "`grpcguard.Method`", sizes: oneAndAHundredCalls, setUp: lockedMethod},
 	{name: "`grpcguard.MethodAll`", sizes: sizes("names", 1, 100), setUp: methodWithManyLocks},
+	{name: "`lockpage`, a first view", sizes: sizes("locks", 10, 1000), fill: holdMany, setUp: viewPage},
 }
 
 var response = []byte(strings.Repeat("x", 300))
@@ -77,6 +79,16 @@ func firstRequest(ctx context.Context, other *replica, name string, n int) error
 		return err
 	}
 	return request(ctx, name)
+}
+
+// viewPage makes a new page for each view, since a page shares the store's answers among its viewers.
+func viewPage(_ context.Context, r *replica, _ int) (call, error) {
+	return func(ctx context.Context, _ string) error {
+		page := lockpage.New(lockpage.Store(r.store), lockpage.Allow(func(*http.Request) bool { return true }))
+		w := httptest.NewRecorder()
+		page.ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/", http.NoBody))
+		return expect(http.StatusOK, w.Code, nil)
+	}, nil
 }
 
 type (
