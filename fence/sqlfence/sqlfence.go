@@ -118,7 +118,8 @@ func (f *Fence) Schema() string { return f.sql.schema }
 // wait for a service that raises it, too: it would wait for tx.
 //
 // Under several locks it raises the marks of all of them, see fence.Grants. One statement raises up to 256,
-// and always in the order of their names, so two transactions that need the same marks do not deadlock.
+// and always in the order of their names, so two transactions that each call Raise once do not deadlock on
+// their marks. Raise waits for all of the marks before it refuses any.
 func (f *Fence) Raise(ctx context.Context, tx *sql.Tx) error {
 	return f.RaiseIn(ctx, tx)
 }
@@ -134,7 +135,8 @@ func raise(ctx context.Context, store raiser, grants []fence.Grant) error {
 	for i, grant := range grants {
 		sorted[i] = grant.Public()
 	}
-	slices.SortFunc(sorted, func(a, b fence.Grant) int { return strings.Compare(a.Name, b.Name) })
+	byName := func(a, b fence.Grant) int { return strings.Compare(a.Name, b.Name) }
+	slices.SortFunc(sorted, byName)
 	marks := make(map[string]fence.Grant, len(grants))
 	for part := range slices.Chunk(sorted, marksAtOnce) {
 		stored, err := store(ctx, part)
@@ -142,6 +144,10 @@ func raise(ctx context.Context, store raiser, grants []fence.Grant) error {
 			return fmt.Errorf("sqlfence: %w", err)
 		}
 		for _, mark := range stored {
+			if _, wasRaised := slices.BinarySearchFunc(part, mark, byName); !wasRaised {
+				return fmt.Errorf("sqlfence: the table has the row %q for a lock of another name: "+
+					"give its column name the type in Fence.Schema, which tells all names apart", mark.Name)
+			}
 			marks[mark.Name] = mark
 		}
 	}

@@ -28,7 +28,7 @@ type batch struct {
 	flies   bool // It counts in verb.flying.
 }
 
-// sendBatchLocked sends calls together. They stop counting against [maxFlying] when the answer is there, when nobody waits
+// sendBatchLocked sends calls together. They stop counting in verb.flying when the answer is there, when nobody waits
 // for an urgent one, or when it takes long: others must not wait for a row that is locked or a connection that is dead.
 func (v *verb) sendBatchLocked(calls []*call) {
 	// No two statements wait for each other's rows if both take them in the same order.
@@ -74,14 +74,21 @@ func (b *batch) landLocked() {
 
 func (b *batch) bind() (query string, args []any) {
 	b.bound = b.markSent()
-	lists := argumentLists(b.bound)
+	return b.verb.query, []any{argumentLists(b.bound), b.limit()}
+}
+
+// limit returns $2 of the verb's query, which keeps one call from holding up the others.
+func (b *batch) limit() any {
+	isShared := len(b.calls) > 1
 	switch {
-	case !b.verb.writes:
-		return b.verb.query, []any{lists}
-	case len(b.calls) > 1:
-		return b.verb.query, []any{lists, "300ms"}
+	case b.verb.writes && isShared:
+		return "300ms"
+	case b.verb.writes:
+		return "5s"
+	case isShared:
+		return maxSharedAnswer
 	}
-	return b.verb.query, []any{lists, "5s"}
+	return anySize
 }
 
 // markSent returns the calls to send, which leaves out those whose callers have left while there was no connection.

@@ -62,7 +62,12 @@ func sqlState(err error) string {
 }
 
 // connectError reports that a statement was not sent because it got no connection.
-type connectError struct{ error }
+type connectError struct {
+	error
+
+	// mayShare is set for a read if the server has no room for a further connection, but the store has one there.
+	mayShare bool
+}
 
 func (e *connectError) Unwrap() error { return e.error }
 

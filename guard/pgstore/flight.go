@@ -113,7 +113,7 @@ func (f *flight) send(db *sql.DB) error {
 	conn, wasIdle, err := pool.checkOut(f.ctx, db)
 	if err != nil {
 		pool.backOff()
-		return &connectError{err}
+		return &connectError{error: err, mayShare: !f.statement.writes() && notReady(err) && db.Stats().OpenConnections > 0}
 	}
 	sent := time.Now()
 	err = pool.primary.Send(f.ctx, conn, safesql.Statement{

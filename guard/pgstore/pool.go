@@ -84,6 +84,13 @@ func (p *pool) replace(db, other *sql.DB) {
 // backOff delays the next new connection. Calls gather meanwhile and share one attempt.
 func (p *pool) backOff() { p.redial.Store(new(time.Now().Add(redialAfter))) }
 
+// hasSpareConnection reports whether another statement can expect a connection at once.
+func (p *pool) hasSpareConnection() bool {
+	redial := p.redial.Load()
+	isBackingOff := redial != nil && time.Now().Before(*redial)
+	return p.flights.Load() < connections && !isBackingOff
+}
+
 // dead reports whether db has been replaced, which it does if db is silent and new connections are
 // not. A server that is slow must not get ever more of them, so it gets one every 10 s at most.
 // A statement that succeeds meanwhile shows that the link is only slow.

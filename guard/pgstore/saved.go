@@ -2,7 +2,6 @@ package pgstore
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -48,9 +47,9 @@ func (s *Store) Save(ctx context.Context, l guard.Lease, v guard.Saved) (guard.V
 // Load implements [guard.Saver]. It returns [guard.ErrUnavailable] on a read-only connection, which
 // may lag behind the primary.
 func (s *Store) Load(ctx context.Context, l guard.Lease) (guard.Saved, error) {
-	rows, now, err := savedRows(func(answer ...any) error { return s.load.read(ctx, l.Name, answer...) })
+	rows, now, err := readName[savedRow](ctx, s.load, l.Name)
 	if err != nil {
-		return guard.Saved{}, err
+		return guard.Saved{}, explainRights(err)
 	}
 	if len(rows) == 0 {
 		return guard.Saved{Time: time.UnixMicro(now)}, nil
@@ -77,13 +76,11 @@ func (s *Store) ListJobs(ctx context.Context, each func(name string, v guard.Sav
 
 // listPages repeats a query for rows whose names are above $1, until it returns none.
 func (s *Store) listPages(ctx context.Context, query string, each func(name string, v guard.Saved) bool) error {
-	page := "SELECT " + s.savedColumns("("+query+" ORDER BY name LIMIT 50)") // It has about 3 MiB if all values are of the largest size.
+	page := savedAsJSON("(" + query + " ORDER BY name LIMIT 50)") // It has about 3 MiB if all values are of the largest size.
 	for last := ""; ; {
-		rows, now, err := savedRows(func(answer ...any) error {
-			return repeat(func() error { return s.ask(ctx, page, []any{last}, answer...) })
-		})
+		rows, now, err := readPage[savedRow](ctx, s, page, last)
 		if err != nil || len(rows) == 0 {
-			return err
+			return explainRights(err)
 		}
 		for _, r := range rows {
 			last = max(last, r.Name)
@@ -112,25 +109,9 @@ func (r savedRow) at(now int64) guard.Saved {
 	return v
 }
 
-// savedColumns selects the rows of the SQL expression from as JSON, and the server's time.
-func (s *Store) savedColumns(from string) string {
-	return "(SELECT coalesce(json_agg(r), '[]') FROM " + from + " r), " + s.qualified("holdfast_now()")
-}
-
-// savedRows decodes what read scans from [Store.savedColumns].
-func savedRows(read func(answer ...any) error) ([]savedRow, int64, error) {
-	var (
-		text []byte
-		now  int64
-		rows []savedRow
-	)
-	if err := read(&text, &now); err != nil {
-		return nil, 0, explainRights(err)
-	}
-	if err := json.Unmarshal(text, &rows); err != nil {
-		return nil, 0, fmt.Errorf("%w: %w", guard.ErrUnavailable, err)
-	}
-	return rows, now, nil
+// savedAsJSON returns an SQL expression for the rows of from.
+func savedAsJSON(from string) string {
+	return "(SELECT coalesce(json_agg(r), '[]') FROM " + from + " r)"
 }
 
 // explainRights reports a missing right as an unfinished migration, since roles that were set up for

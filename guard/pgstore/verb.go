@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	maxFlying = 2  // statements of a verb that are on their way; more only keep the server busy
+	maxFlying = 2  // writes of a verb that are on their way; more only keep the server busy
 	maxBatch  = 64 // calls in a statement
 
 	// confirmAfter is longer than a healthy replicated commit, and shorter than anybody takes to cancel one that hangs.
@@ -53,15 +53,6 @@ func (s *Store) newVerb(columns, function string) *verb {
 		" FROM json_array_elements(" + calls + ") a, " + s.qualified(function)}
 }
 
-// newRead returns the verb that selects columns for the name asked.key.
-//
-// The statement is planned before its settings apply, so only a low estimate keeps the server from compiling it.
-// The planner expects 10 rows of unnest, and would expect 100 of json_array_elements.
-func (s *Store) newRead(columns string) *verb {
-	return &verb{store: s, query: "SELECT " + columns + ", " + identity +
-		" FROM unnest(ARRAY(SELECT a->>0 FROM json_array_elements(" + s.configured("$1::json") + ") a)) asked (key)"}
-}
-
 type call struct {
 	ctx    context.Context // It is the caller's.
 	args   arguments
@@ -79,18 +70,6 @@ type call struct {
 }
 
 func (c *call) isDurable() bool { return slices.Contains(durable, *c.answer[0].(*string)) }
-
-// read makes a call of a verb from [Store.newRead]; see [verb.do].
-func (v *verb) read(ctx context.Context, name string, answer ...any) error {
-	err := repeat(func() error {
-		_, err := v.do(ctx, argumentsFor(name), answer...)
-		return err
-	})
-	if err == nil {
-		v.access.Accepted()
-	}
-	return err
-}
 
 // do makes one call. After an error answer must not be read: the statement may still be on its way.
 // If sent is false, the call has not reached the server and never will.
@@ -163,5 +142,8 @@ func (v *verb) sendLocked() {
 
 // hasRoomLocked reports whether a statement may go. Reads have no commit to share, so they wait only for a connection.
 func (v *verb) hasRoomLocked() bool {
-	return v.flying < maxFlying || !v.writes && v.store.pool.flights.Load() < connections
+	if v.writes {
+		return v.flying < maxFlying
+	}
+	return v.flying == 0 || v.store.pool.hasSpareConnection()
 }

@@ -89,7 +89,7 @@ func (c config) measure(ctx context.Context) (*page, error) {
 		}
 	}
 	if len(p.stores) == 0 {
-		return nil, errors.New("the flags select nothing")
+		return nil, errors.New("the flags select nothing: -f and -store take a part of a name in docs/results/features.md, in the same case")
 	}
 	return p, nil
 }

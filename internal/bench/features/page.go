@@ -67,19 +67,27 @@ calls of one process, each with a name of its own, and the figures are those of 
 func (p *page) markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, introduction, runtime.GOOS, runtime.GOARCH, runtime.Version(), p.machine, strings.Join(p.versions, ", "), p.trip)
-	b.WriteString("\n## Goals on PostgreSQL\n\n| Feature | Size | Figure | Result | Goal | Verdict |\n|---|---|---|---:|---:|---|\n")
-	for _, g := range goals {
-		for _, r := range p.rows {
-			c, measured := r.costs[onPostgres]
-			if measured && r.feature.name == g.feature && r.size.n == g.n {
-				writeCells(&b, g.feature, r.size.String(), g.figure.name, grouped(g.figure.of(c)), strconv.Itoa(g.most), g.verdict(c))
-			}
-		}
-	}
+	p.writeGoals(&b)
 	for _, f := range []figure{roundTrips, allocations, microseconds} {
 		p.writeTable(&b, f)
 	}
 	return b.String()
+}
+
+// writeGoals writes nothing unless a goal was measured.
+func (p *page) writeGoals(b *strings.Builder) {
+	var lines strings.Builder
+	for _, g := range goals {
+		for _, r := range p.rows {
+			c, measured := r.costs[onPostgres]
+			if measured && r.feature.name == g.feature && r.size.n == g.n {
+				writeCells(&lines, g.feature, r.size.String(), g.figure.name, grouped(g.figure.of(c)), strconv.Itoa(g.most), g.verdict(c))
+			}
+		}
+	}
+	if lines.Len() > 0 {
+		b.WriteString("\n## Goals on PostgreSQL\n\n| Feature | Size | Figure | Result | Goal | Verdict |\n|---|---|---|---:|---:|---|\n" + lines.String())
+	}
 }
 
 func (g goal) verdict(c cost) string {

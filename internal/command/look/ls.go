@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"regexp"
 	"slices"
 	"strconv"
@@ -78,14 +79,35 @@ func pattern(p string) func(name string) bool {
 	return regexp.MustCompile("(?s)^(?:" + p + ")$").MatchString
 }
 
-// lookAtAll returns those that are still taken.
+const (
+	fewAtOnce, manyAtOnce = 16, 256
+
+	// Each look that takes less than quickLook allows one more concurrent look. That leaves a margin to the 10 s of a request.
+	quickLook = 2 * time.Second
+)
+
+// lookAtAll returns those that are still taken. It begins with a few at a time, since their saved values may be large and the
+// link slow. It takes them in a random order, so that the first are typical of the rest.
 func (c *command) lookAtAll(ctx context.Context, names []string) ([]lock, error) {
 	locks := make([]lock, len(names))
 	askers, asking := errgroup.WithContext(ctx)
 	askers.SetLimit(c.namesAtOnce())
-	for i := 0; i < len(names) && asking.Err() == nil; i++ {
+	turns := make(chan struct{}, len(names)*2+fewAtOnce)
+	for range fewAtOnce {
+		turns <- struct{}{}
+	}
+	for _, i := range rand.Perm(len(names)) {
+		<-turns
+		if asking.Err() != nil {
+			break
+		}
 		askers.Go(func() (err error) {
+			began := time.Now()
 			locks[i], err = c.look(asking, names[i])
+			turns <- struct{}{}
+			if time.Since(began) < quickLook {
+				turns <- struct{}{}
+			}
 			return err
 		})
 	}
@@ -95,13 +117,13 @@ func (c *command) lookAtAll(ctx context.Context, names []string) ([]lock, error)
 	return slices.DeleteFunc(locks, func(l lock) bool { return len(l.holders) == 0 }), context.Cause(ctx)
 }
 
-// namesAtOnce returns how many names are looked at concurrently. Unless they share round trips,
+// namesAtOnce returns the most names that are looked at concurrently. Unless they share round trips,
 // requests queue for a connection, and on a slow link reach their time limit there.
 func (c *command) namesAtOnce() int {
 	if c.sharesRoundTrips {
-		return 256
+		return manyAtOnce
 	}
-	return 16
+	return fewAtOnce
 }
 
 // table writes a line for each holder; texts stand left, numbers right.

@@ -113,7 +113,7 @@ func TestReadsAreNotCompiledInALargeTable(t *testing.T) {
 		_, err = s.Load(t.Context(), guard.Lease{Name: t.Name()})
 		require.NoError(t, err)
 	}
-	const reads = " FROM pg_stat_statements WHERE query LIKE '%asked (key)'"
+	const reads = " FROM pg_stat_statements WHERE query LIKE '%answered'"
 	assert.Equal(t, 20, number(t, db, "SELECT sum(calls)"+reads))
 	assert.Zero(t, number(t, db, "SELECT sum(jit_functions)"+reads))
 }

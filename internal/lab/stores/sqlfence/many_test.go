@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
@@ -186,4 +187,18 @@ func marksShareStatements(t *testing.T, db database) {
 		}
 		assert.Equal(t, want, tx.statements, "%d names", names)
 	}
+}
+
+func TestATableThatIgnoresCaseIsNotTakenForAStaleToken(t *testing.T) {
+	db, err := sql.Open("sqlite", "file:"+filepath.Join(t.TempDir(), "db"))
+	require.NoError(t, err)
+	defer db.Close()
+	_, err = db.ExecContext(t.Context(), "CREATE TABLE marks (name TEXT COLLATE NOCASE PRIMARY KEY, token INTEGER, owner TEXT)")
+	require.NoError(t, err)
+	own := database{DB: db, dialect: sqlfence.SQLite}.withTable(t, "marks")
+	require.NoError(t, own.raise(under(t.Context(), "user/Bob", 5, "a")))
+	err = own.raise(under(t.Context(), "user/bob", 6, "b"))
+	require.ErrorContains(t, err, `the row "user/Bob" for a lock of another name`)
+	require.NotErrorIs(t, err, fence.ErrStale)
+	require.NoError(t, own.raise(under(t.Context(), "user/Bob", 6, "b")))
 }
