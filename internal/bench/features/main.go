@@ -29,7 +29,7 @@ type config struct {
 
 func main() {
 	log.SetFlags(log.Ltime)
-	c := config{effort: effort{trip: 10 * time.Millisecond, calls: 100, linkCalls: 7, budget: time.Second}}
+	c := config{effort: effort{trip: 10 * time.Millisecond, calls: 100, linkCalls: 7, budget: 600 * time.Millisecond}}
 	flag.StringVar(&c.feature, "f", "", "only features with this in their name, such as Remember")
 	flag.StringVar(&c.store, "store", "", "only Redis, PostgreSQL or etcd")
 	flag.BoolVar(&c.smallOnly, "small", false, "only the smallest size of each feature")
