@@ -34,8 +34,7 @@ type statements struct {
 	// that name already. It locks the table's rows in the order of %rows, until the transaction ends.
 	raise string
 
-	// row returns the placeholders of the row with that index.
-	row func(i int) string
+	numbersArguments bool // Its placeholders are $1, $2 and so on, and not question marks.
 
 	// read returns name, token and owner of the row for one name, as they are now. It is empty if raise returns them.
 	read string
@@ -56,9 +55,13 @@ func (s statements) readFor(n int) string {
 	return strings.Join(slices.Repeat([]string{s.read}, n), " UNION ALL ")
 }
 
-func numberedRow(i int) string { return fmt.Sprintf("($%d, $%d::bigint, $%d)", 3*i+1, 3*i+2, 3*i+3) }
-
-func unnumberedRow(int) string { return "(?, ?, ?)" }
+// row returns the placeholders of the row with that index.
+func (s statements) row(i int) string {
+	if s.numbersArguments {
+		return fmt.Sprintf("($%d, $%d::bigint, $%d)", 3*i+1, 3*i+2, 3*i+3)
+	}
+	return "(?, ?, ?)"
+}
 
 // upsert takes the grants from one of the two below it.
 const (
@@ -90,8 +93,8 @@ var dialects = map[Dialect]statements{
 	token bigint NOT NULL,
 	owner text NOT NULL
 )`,
-		raise: upsert,
-		row:   numberedRow,
+		raise:            upsert,
+		numbersArguments: true,
 	},
 	SQLite: {
 		schema: `CREATE TABLE IF NOT EXISTS %table (
@@ -100,7 +103,6 @@ var dialects = map[Dialect]statements{
 	owner TEXT NOT NULL
 )`,
 		raise: upsert,
-		row:   unnumberedRow,
 	},
 	MySQL: {
 		schema: `CREATE TABLE IF NOT EXISTS %table (
@@ -114,7 +116,6 @@ var dialects = map[Dialect]statements{
 		// the function VALUES, but MariaDB has none.
 		raise: `INSERT INTO %table (name, token, owner) VALUES %rows
 ON DUPLICATE KEY UPDATE owner = IF(token < VALUES(token), VALUES(owner), owner), token = GREATEST(token, VALUES(token))`,
-		row: unnumberedRow,
 		// Without FOR UPDATE it may read what was there when the transaction began.
 		read: `(SELECT name, token, owner FROM %table WHERE name = ? FOR UPDATE)`,
 	},
