@@ -124,12 +124,11 @@ func (f *Fence) Raise(ctx context.Context, tx *sql.Tx) error {
 	return f.RaiseIn(ctx, tx)
 }
 
-// marksAtOnce keeps a statement's 768 parameters below the smallest limit, which is the 999 of some builds of SQLite.
-//
-// Source: SQLITE_MAX_VARIABLE_NUMBER, https://www.sqlite.org/limits.html
+// marksAtOnce limits the parameters of a statement. Each number of marks has a statement of its own, so it also limits
+// how many of them a driver prepares and caches.
 const marksAtOnce = 256
 
-// raise keeps the higher one of each mark and its grant, and then looks which one it was.
+// raise stores each grant whose token is above its mark, and returns an error if any grant is stale.
 func raise(ctx context.Context, store raiser, grants []fence.Grant) error {
 	sorted := make([]fence.Grant, len(grants))
 	for i, grant := range grants {
@@ -146,7 +145,7 @@ func raise(ctx context.Context, store raiser, grants []fence.Grant) error {
 		for _, mark := range stored {
 			if _, wasRaised := slices.BinarySearchFunc(part, mark, byName); !wasRaised {
 				return fmt.Errorf("sqlfence: the table has the row %q for a lock of another name: "+
-					"give its column name the type in Fence.Schema, which tells all names apart", mark.Name)
+					"its column \"name\" needs the type that Fence.Schema gives it, which tells all names apart", mark.Name)
 			}
 			marks[mark.Name] = mark
 		}

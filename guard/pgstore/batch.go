@@ -21,7 +21,7 @@ type batch struct {
 	// partOf is set if the batch repeats one call of another, which waits for it. The fields below are then unused.
 	partOf *sync.WaitGroup
 
-	long *time.Timer
+	long *time.Timer // It lands a batch that has had no answer for [doubtAfter].
 
 	// verb.mu protects these two.
 	waiting int  // callers
@@ -58,6 +58,7 @@ func (b *batch) leaveLocked() {
 	}
 }
 
+// land takes the batch out of verb.flying, which makes room for the next one. Further calls do nothing.
 func (b *batch) land() {
 	b.verb.mu.Lock()
 	defer b.verb.mu.Unlock()
@@ -77,7 +78,8 @@ func (b *batch) bind() (query string, args []any) {
 	return b.verb.query, []any{argumentLists(b.bound), b.limit()}
 }
 
-// limit returns $2 of the verb's query, which keeps one call from holding up the others.
+// limit returns $2 of the verb's query, which keeps one call from holding up the others. For a write it is the longest
+// wait for a locked row, and for a read the size of the largest answer.
 func (b *batch) limit() any {
 	isShared := len(b.calls) > 1
 	switch {
@@ -111,8 +113,8 @@ func (b *batch) committed() bool {
 	return b.verb.writes && slices.ContainsFunc(b.bound, (*call).isDurable)
 }
 
-// end answers the calls. What the server refuses may be the fault of a single call, so then each goes
-// alone. So it does if a row is locked: those that the statement has locked already are in others' way.
+// end answers the calls. If the server has refused the statement, a single call may be at fault, so each is sent again
+// alone. That includes a locked row, since a statement that waits for it blocks others with the rows that it has locked.
 func (b *batch) end(err error) {
 	if len(b.calls) > 1 && err != nil && mayBeOneCall(err) {
 		b.sendEachAlone()

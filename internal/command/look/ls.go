@@ -92,7 +92,7 @@ func (c *command) lookAtAll(ctx context.Context, names []string) ([]lock, error)
 	locks := make([]lock, len(names))
 	askers, asking := errgroup.WithContext(ctx)
 	askers.SetLimit(c.namesAtOnce())
-	turns := make(chan struct{}, len(names)*2+fewAtOnce)
+	turns := make(chan struct{}, len(names)*2+fewAtOnce) // A look takes one element, and gives back one or two.
 	for range fewAtOnce {
 		turns <- struct{}{}
 	}
