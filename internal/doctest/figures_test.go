@@ -34,12 +34,7 @@ func tableAfter(t *testing.T, text string, markers ...string) (rows [][]string) 
 }
 
 // speedRow says where a row of the README's table comes from in the results.
-type speedRow struct {
-	workload, shape, column string
-
-	// These are set for a Redlock only: the name of holdfast's contestant, and the suffix of the other libraries' names, such as "-3".
-	holdfast, servers string
-}
+type speedRow struct{ workload, shape, column string }
 
 // cells returns holdfast's figure, those of the other libraries with their defaults, and the best of their tuned variants.
 // The best of all is bold.
@@ -55,13 +50,13 @@ func (r speedRow) cells(t *testing.T, page string, others []string) []string {
 		contestant := row[0]
 		figures[contestant] = row[column]
 		library, _, _ := strings.Cut(contestant, "-")
-		if slices.Contains(others, library) && contestant != library+r.servers {
+		if slices.Contains(others, library) && contestant != library {
 			tuned = append(tuned, row[column])
 		}
 	}
-	cells := []string{figures[cmp.Or(r.holdfast, "holdfast")]}
+	cells := []string{figures["holdfast"]}
 	for _, library := range others {
-		cells = append(cells, cmp.Or(figures[library+r.servers], "–"))
+		cells = append(cells, figures[library])
 	}
 	cells = append(cells, best(tuned, r.column))
 	winner := slices.Index(cells, best(cells, r.column))
@@ -71,54 +66,24 @@ func (r speedRow) cells(t *testing.T, page string, others []string) []string {
 
 func TestTheReadmeQuotesTheBenchmark(t *testing.T) {
 	enterRoot(t)
-	const (
-		arrivals = "70 arrivals a second on 4 replicas, one name, held 5ms, round trip 2ms,"
-		loop     = "8 goroutines on 8 replicas, one name, held 5ms, round trip 2ms,"
-		overload = " arrivals a second on 3 replicas, one name, held 100ms, deadline 2s,"
-	)
-	groups := []struct {
-		title string
-		rows  []speedRow
-	}{
-		{"**Across a link of 2 ms**", []speedRow{
-			{workload: "W12", shape: "1 goroutine, round trip 2ms,", column: "p50 ms"},
-			{workload: "W15", shape: "A locked route, 1 caller, round trip 2ms,", column: "p50 ms"},
-			{workload: "W12", shape: "64 goroutines, round trip 2ms,", column: "pairs/s"},
-			{workload: "W12", shape: arrivals, column: "p99 ms"},
-			{workload: "W13", shape: arrivals, column: "p99 ms", holdfast: "holdfast-quorum-3", servers: "-3"},
-			{workload: "W12", shape: loop, column: "pairs/s"},
-			{workload: "W12", shape: loop, column: "p99 ms"},
-			{workload: "W13", shape: loop, column: "p99 ms", holdfast: "holdfast-quorum-3", servers: "-3"},
-		}},
-		{"**On loopback**", []speedRow{
-			{workload: "W1", shape: "1 goroutine,", column: "µs/pair"},
-			{workload: "W15", shape: "A locked route, 4 callers,", column: "client CPU µs"},
-			{workload: "W2", shape: "8 goroutines,", column: "pairs/s"},
-			{workload: "W3", shape: "64 goroutines, on", column: "acquisitions/s"},
-			{workload: "W4", shape: "4 processes of 1 goroutine, on", column: "acquisitions/s"},
-			{workload: "W6", shape: "Healthy", column: "pair p50 µs", holdfast: "holdfast-quorum", servers: "-5"},
-		}},
-		{"**One lock overloaded for a minute: loopback, 3 replicas, 100 ms of work, a deadline of 2 s**", []speedRow{
-			{workload: "W14", shape: "20" + overload, column: "finished/s"},
-			{workload: "W14", shape: "20" + overload, column: "p50 ms"},
-			{workload: "W14", shape: "100" + overload, column: "finished/s"},
-		}},
+	rows := []speedRow{
+		{workload: "W12", shape: "1 goroutine, round trip 2ms,", column: "p50 ms"},
+		{workload: "W12", shape: "70 arrivals a second on 4 replicas, one name, held 5ms, round trip 2ms,", column: "p99 ms"},
+		{workload: "W2", shape: "8 goroutines,", column: "pairs/s"},
+		{workload: "W3", shape: "64 goroutines, on", column: "acquisitions/s"},
+		{workload: "W4", shape: "4 processes of 1 goroutine, on", column: "acquisitions/s"},
 	}
 	pages := readPages(t)
 	table := tableAfter(t, pages["README.md"], "## Speed")
 	others := table[0][2:5]
 
 	var want []string
-	for _, group := range groups {
-		want = append(want, group.title)
-		for _, row := range group.rows {
-			want = append(want, strings.Join(row.cells(t, pages["docs/results/benchmark.md"], others), " "))
-		}
+	for _, row := range rows {
+		want = append(want, strings.Join(row.cells(t, pages["docs/results/benchmark.md"], others), " "))
 	}
 	var quoted []string
 	for _, row := range table[1:] {
-		figures := strings.TrimSpace(strings.Join(row[1:], " "))
-		quoted = append(quoted, cmp.Or(strings.ReplaceAll(figures, ",", ""), row[0])) // A group's title has no figures.
+		quoted = append(quoted, strings.ReplaceAll(strings.Join(row[1:], " "), ",", ""))
 	}
 	assert.Equal(t, want, quoted)
 }

@@ -24,7 +24,7 @@ import (
 func leadAsInTheManual(ctx context.Context, locks *guard.Guard, tracer trace.Tracer, reconcile func(context.Context) error) error {
 	err := guard.Lead(ctx, locks.With(guard.Label("10.0.0.7:8080")).Name("reconciler"), func(ctx context.Context) error {
 		for ctx.Err() == nil {
-			pass, span := tracer.Start(ctx, "reconcile", trace.WithNewRoot()) // This is for OpenTelemetry only.
+			pass, span := tracer.Start(ctx, "reconcile", trace.WithNewRoot()) // Otherwise the whole term is one trace.
 			if err := reconcile(pass); err != nil {
 				slog.Error("reconcile", "error", err) // To return it would end Lead on this replica.
 			}

@@ -18,7 +18,7 @@ import (
 
 // snippetImports are the packages that a snippet may use without importing them. A leading "./"
 // stands for this module.
-const snippetImports = `context crypto/sha256 database/sql encoding/hex errors fmt log log/slog net/http testing testing/synctest time
+const snippetImports = `context database/sql errors fmt log log/slog net/http os os/signal syscall time testing
 	./guard/casstore ./guard/kubestore ./guard/mysqlstore github.com/cenkalti/backoff/v4
 	github.com/redis/go-redis/v9 go.opentelemetry.io/otel go.opentelemetry.io/otel/sdk/trace google.golang.org/grpc
 	./fence ./fence/redisfence ./fence/sqlfence ./guard ./guard/guardtest ./guard/memstore ./guard/pgstore

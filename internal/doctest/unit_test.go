@@ -17,7 +17,7 @@ import (
 	"github.com/holdfast-go/holdfast/middleware/httpguard"
 )
 
-// docs/testing.md quotes these tests.
+// docs/testing.md quotes one of these tests, and points to the others.
 
 func TestImportGivesUpWhileAnotherReplicaImports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

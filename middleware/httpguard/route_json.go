@@ -38,6 +38,9 @@ import (
 //   - The time of guard.MaxHold begins when all names are held.
 //   - As under New, the handler outlasts its client, and all spellings of an id exclude each other. It is cancelled no sooner
 //     than the guard.RunToCompletion of any of its names allows.
+//   - The usual spellings are waited for first, whereas All sorts its names as text. With ids such as 0042 and 1000, a request
+//     and an All can therefore block each other until MaxWait is over. To avoid that, name the lock 42 in both. That is another
+//     lock than 0042, so stop the replicas that hold only the latter first.
 //
 // The middleware and its handlers are safe for concurrent use if names is.
 func JSON[T any](locks *guard.Guard, names func(*http.Request, T) ([]guard.Name, error), opts ...Option) func(http.Handler) http.Handler {

@@ -12,13 +12,10 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace"
 	"google.golang.org/grpc"
 
+	"github.com/holdfast-go/holdfast/fence/sqlfence"
 	"github.com/holdfast-go/holdfast/guard"
 	"github.com/holdfast-go/holdfast/guard/casstore"
-	"github.com/holdfast-go/holdfast/middleware/grpcguard"
 )
-
-// TransferRequest stands for a generated message.
-type TransferRequest struct{ From, To string }
 
 var (
 	ctx           context.Context
@@ -34,13 +31,13 @@ var (
 	req           *http.Request
 	exporter      trace.SpanExporter
 	server        *http.Server
-	rules         *grpcguard.Rules
-	drain         context.Context
 	databaseURL   string
+	backend       casstore.Backend
+	fences        *sqlfence.Fence
 
 	work, reconcile func(context.Context) error
 
-	once             func(http.Handler) http.Handler
+	payInvoice       func(context.Context, *sql.Tx) error
 	moveMoney        func(ctx context.Context, from, to string, cents int64) error
 	bill             func(ctx context.Context, invoice string) error
 	reportFor        func(ctx context.Context, due time.Time) error

@@ -1,4 +1,6 @@
 // Package gateway sets up and stops a gRPC server to which an HTTP server of the same process forwards.
+//
+// Leave client-side health checking off on the gateway's own connection, since a client sends no calls once its Watch has ended.
 package gateway
 
 import (

@@ -9,7 +9,8 @@ import (
 )
 
 // Redsync returns the old lock for a mutex. Give the mutex the name and options that it has in the old release.
-// If that calls TryLock, add redsync.WithTries(1).
+// If that calls TryLock, add redsync.WithTries(1). On several servers, add redsync.WithFailFast(true), or one silent
+// server delays each extension until the work is cancelled.
 func Redsync(mutex *redsync.Mutex) OldLock { return redsyncLock{mutex} }
 
 type redsyncLock struct{ mutex *redsync.Mutex }

@@ -94,7 +94,7 @@ func TestSIGTERMLetsARequestAndARunFinishAndEndsTheTerm(t *testing.T) {
 	require.NoError(t, slow.Close())
 	require.NoError(t, service.Wait())
 
-	store, err := redisstore.New(server.Client(t))
+	store, err := redisstore.New(server.Client(t), redisstore.Prefix("shop-prod:"))
 	require.NoError(t, err)
 	require.NoError(t, store.List(t.Context(), func(s guard.State) bool { return assert.Fail(t, "a name is still taken", s.Name) }))
 	jobs, err := job.List(t.Context(), store)

@@ -13,7 +13,8 @@ import (
 )
 
 func main() {
-	store, err := redisstore.New(redis.NewClient(&redis.Options{Addr: "localhost:6379"}))
+	client := redis.NewClient(&redis.Options{Addr: "localhost:6379"})
+	store, err := redisstore.New(client, redisstore.Prefix("shop-dev:")) // Give each application and environment its own prefix.
 	if err != nil {
 		log.Fatal(err)
 	}
