@@ -30,7 +30,8 @@ var errAborted = errors.New("httpguard: the handler has panicked, or aborted its
 // repeats get the first response: its status, the headers and trailers that the handler set
 // except Set-Cookie, its exact body, and "Idempotent-Replayed: true".
 //
-// caller names the authenticated sender, so that nobody reads another's response. On a route without one, such as a
+// caller names the authenticated sender, so that nobody reads another's response. It has to include the sender's
+// tenant, since the host of a request is not compared. On a route without a sender, such as a
 // sign-up, it may return a constant. The keys must then be unguessable, such as random UUIDs. GET, HEAD,
 // OPTIONS and TRACE pass through, and so does a request for which caller returns [ErrSkip]. The header is read
 // after caller has returned, so for a webhook caller can copy the key from another one.

@@ -112,6 +112,31 @@ func TestIdempotentKeepsAResponseForOneCallerAndALimitedTime(t *testing.T) {
 	})
 }
 
+// Two tenants have hosts of their own, and each has a user with the same name.
+func TestIdempotentTellsTenantsApartOnlyByTheCaller(t *testing.T) {
+	user := httpguard.Header("User")
+	for name, tc := range map[string]struct {
+		caller httpguard.Key
+		second string
+	}{
+		"the user alone":      {caller: user, second: "acme.example"},
+		"the tenant and user": {caller: httpguard.Join(httpguard.Header("Tenant"), user), second: "globex.example"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := httpguard.Idempotent(inMemory(t), tc.caller, time.Hour)(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				w.Header().Set("Paid-At", r.Host)
+			}))
+			payAt := func(tenant string) string {
+				r := paymentWith("Tenant", tenant)
+				r.Host = tenant + ".example"
+				return answers(t, h, r, 200).Header().Get("Paid-At")
+			}
+			assert.Equal(t, "acme.example", payAt("acme"))
+			assert.Equal(t, tc.second, payAt("globex"))
+		})
+	}
+}
+
 func TestIdempotentPassesSafeMethodsThrough(t *testing.T) {
 	withService(t, 4, func(t *testing.T, s *service) {
 		h, _ := s.replica(ok)

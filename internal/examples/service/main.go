@@ -34,8 +34,8 @@ func main() {
 
 func run() error {
 	client := redis.NewClient(&redis.Options{Addr: os.Getenv("REDIS_ADDR")})
-	defer client.Close()                                                  // The releases need it until the end.
-	store, err := redisstore.New(client, redisstore.Prefix("shop-prod:")) // Give each application and environment its own prefix.
+	defer client.Close() // The releases need it until the end.
+	store, err := redisstore.New(client, redisstore.Prefix("shop-prod:"))
 	if err != nil {
 		return err
 	}
