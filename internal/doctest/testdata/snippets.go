@@ -31,6 +31,7 @@ var (
 	req           *http.Request
 	exporter      trace.SpanExporter
 	server        *http.Server
+	errLowBalance error
 	databaseURL   string
 	backend       casstore.Backend
 	fences        *sqlfence.Fence
@@ -38,7 +39,8 @@ var (
 	work, reconcile func(context.Context) error
 
 	payInvoice       func(context.Context, *sql.Tx) error
-	moveMoney        func(ctx context.Context, from, to string, cents int64) error
+	moveMoney        func(ctx context.Context, tx *sql.Tx, from, to string, cents int64) error
+	once             func(http.Handler) http.Handler
 	bill             func(ctx context.Context, invoice string) error
 	reportFor        func(ctx context.Context, due time.Time) error
 	sumCart          func(context.Context) (int, error)
