@@ -22,7 +22,7 @@ var errDismissed = fmt.Errorf("grpcguard: the stream ends because the server is 
 // error that matches guard.ErrClosed. Once the handler has returned, the client gets UNAVAILABLE with the reason
 // SHUTDOWN, unless the handler reports a lost lock. That code invites a retry although the handler has run, so
 // list only methods that are safe to call again. A stream that arrives later gets UNAVAILABLE with the reason CLOSED.
-// otelgrpc marks that code as an error, so leave these methods out with its WithFilter.
+// otelgrpc marks UNAVAILABLE as an error, so leave these methods out with its WithFilter.
 //
 // Methods have the form "/package.Service/Method". EndOnShutdown panics as TrackStream does, if there is no
 // method, or if one is malformed or is no stream according to the generated code of its service.

@@ -31,10 +31,10 @@ var errAborted = errors.New("httpguard: the handler has panicked, or aborted its
 // except Set-Cookie, its exact body, and "Idempotent-Replayed: true".
 //
 // caller names the authenticated sender, so that nobody reads another's response. It has to include the sender's
-// tenant, since the host of a request is not compared. On a route without a sender, such as a
-// sign-up, it may return a constant. The keys must then be unguessable, such as random UUIDs. GET, HEAD,
-// OPTIONS and TRACE pass through, and so does a request for which caller returns [ErrSkip]. The header is read
-// after caller has returned, so for a webhook caller can copy the key from another one.
+// tenant, since the host of a request is not compared. On a route without authentication, such as a sign-up, it
+// may return a constant. The keys must then be unguessable, such as random UUIDs. GET, HEAD, OPTIONS and TRACE
+// pass through, and so does a request for which caller returns [ErrSkip]. The header is read after caller has
+// returned, so for a webhook caller can copy the key from another one.
 //
 // A key has 1 to 255 printable ASCII characters, and "abc" in quotes is the same as abc. Without quotes it cannot
 // contain a comma or a quote. A repeat must have the same body byte for byte, except for a multipart boundary.

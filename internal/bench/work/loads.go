@@ -106,7 +106,7 @@ func overloadedLock() Workload {
 }
 
 // wholeRequests is W15. The link shows the time of a request, and four callers on loopback show its CPU time.
-// The two shapes that the main README quotes include every library in its table.
+// The first two shapes include every library that the main README compares.
 func wholeRequests() Workload {
 	var (
 		locks     = []string{"bare", "redislock", "holdfast", "holdfast-cancel"}
