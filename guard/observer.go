@@ -148,7 +148,8 @@ type Outcome struct {
 
 	// Blocked counts the calls of this process that waited or were refused while this one held the lock.
 	// The waiters of other processes count as one. An exclusive holder on Redis, a Redlock or memstore learns of
-	// them from its release, unless they poll. Other holders learn of them only from the grant or a renewal.
+	// them from its release, unless they poll or have reached no node that confirms it. Other holders, and those that
+	// lose their lease, learn of them only from the grant or a renewal.
 	// A shared holder does not count the calls that got a permit before its end.
 	Blocked int
 

@@ -25,7 +25,8 @@ func (c *comparison) uses(middleware string) bool { return strings.Contains(c.us
 // wantThatOf expects what another way gets without holdfast.
 func (c *comparison) wantThatOf(way string) { c.want = c.without[request{c.method, c.path, way}] }
 
-// allowMeantDifference has every difference that these requests may show. The package comment lists them for users.
+// allowMeantDifference has every difference that these requests may show. The package comment and httpguard's
+// rules.md list them for users.
 func (c *comparison) allowMeantDifference(t *testing.T) {
 	idempotent := c.uses("idempotent")
 	switch {

@@ -30,7 +30,8 @@ func (c *comparison) standsInsideGzip() bool {
 	return compressed && (onTheRoute || c.uses("track") && strings.Contains(inside, "track"))
 }
 
-// allowMeantDifference has every difference that these requests may show. The package comment lists them for users.
+// allowMeantDifference has every difference that these requests may show. The package comment and httpguard's
+// rules.md list them for users.
 func (c *comparison) allowMeantDifference(t *testing.T) {
 	idempotent := c.uses("idempotent")
 	switch {

@@ -36,8 +36,8 @@ type problem struct {
 	retryIn time.Duration // Retry-After is sent if it is more than 0
 }
 
-// Error answers r with the status and the problem that err stands for; see the
-// package comment. It is what the middleware answers with, and serves handlers
+// Error answers r with the [status] and the problem that err stands for.
+// It is what the middleware answers with, and serves handlers
 // that meet such an error themselves and a function given to [Respond]. Nothing
 // of the response may have been written before.
 //
@@ -54,9 +54,11 @@ type problem struct {
 //
 // Without Track, Error cannot know of work that had ended before the call which failed.
 //
-// The client never sees the text of err, so Error logs the error behind a 500 to slog.Default, with the route. For an
-// unknown outcome, see "Reports of unknown outcomes" in the package comment. Error does not log an error that a middleware
-// has reported already.
+// The client never sees the text of err, so Error logs the error behind a 500 to slog.Default, with the route. An
+// [unknown outcome] goes to the observers. Error does not log an error that a middleware has reported already.
+//
+// [status]: https://github.com/holdfast-go/holdfast/blob/main/middleware/httpguard/rules.md#status-codes
+// [unknown outcome]: https://github.com/holdfast-go/holdfast/blob/main/middleware/httpguard/rules.md#reports-of-unknown-outcomes
 func Error(w http.ResponseWriter, r *http.Request, err error) {
 	p := problemOf(r, err)
 	if p.saysUnknown() {

@@ -62,7 +62,7 @@ var errAborted = errors.New("httpguard: the handler has panicked, or aborted its
 // 503 that has a Retry-After header, a 307 or 308, and what [FreeKeyIf] adds. So does the 4xx with which [New] or [JSON]
 // refuses an unusable request, unless a [Respond] function writes its own. A handler that chooses no status has answered 200.
 //
-// An unfinished response, as the package comment defines it, is not stored: this request and all repeats get the 500
+// An [unfinished response] is not stored: this request and all repeats get the 500
 // until [FreeKey] is called or keep is over.
 //
 // A client that hangs up, an outage of the store and guard.MaxHold do not cancel the handler. Its context keeps
@@ -89,6 +89,7 @@ var errAborted = errors.New("httpguard: the handler has panicked, or aborted its
 // Source: https://datatracker.ietf.org/doc/draft-ietf-httpapi-idempotency-key-header/
 //
 // [manual]: https://github.com/holdfast-go/holdfast/blob/main/docs/idempotency.md
+// [unfinished response]: https://github.com/holdfast-go/holdfast/blob/main/middleware/httpguard/rules.md#unfinished-responses
 func Idempotent(locks *guard.Guard, caller Key, keep time.Duration, opts ...Option) func(http.Handler) http.Handler {
 	if locks == nil || caller == nil {
 		panic("httpguard: Idempotent: the guard or the caller function is nil")

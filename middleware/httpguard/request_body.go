@@ -12,10 +12,12 @@ import (
 )
 
 // ReadAhead sets up to which size, in bytes, a request's body is read before the request waits
-// for the lock: 0 or more, default 64 KiB. See "Request bodies" in the package comment. Pass 0 if
+// for the lock: 0 or more, default 64 KiB. A larger body has [further limits]. Pass 0 if
 // the handler has to answer while its client is still sending the body. ReadAhead panics if limit is negative.
 //
 // [JSON] and [Idempotent] have to read the whole body, so they refuse a larger one with 413. Their default is 1 MiB.
+//
+// [further limits]: https://github.com/holdfast-go/holdfast/blob/main/middleware/httpguard/rules.md#request-bodies
 func ReadAhead(limit int64) Option {
 	if limit < 0 {
 		panic(fmt.Sprintf("httpguard: ReadAhead(%d): want 0 or more", limit))

@@ -6,7 +6,7 @@ import (
 )
 
 // This file decides whether a handler that has returned has finished its work. It looks only at its arguments, and
-// changes nothing. The package comment states the rules for users, under "Unfinished responses".
+// changes nothing. rules.md states the rules for users, under "Unfinished responses".
 
 // middleware is the one that asks for a verdict.
 type middleware uint8

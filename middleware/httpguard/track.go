@@ -15,7 +15,7 @@ import (
 // instead. Stop the server with guard.Guard.ShutdownWith.
 //
 // A request that arrives once the Guard accepts no new work gets 503, on any route. If the shutdown runs out
-// of time it cancels the request's context. "Unfinished responses" in the package comment says what the client
+// of time it cancels the request's context. The rules for [unfinished responses] say what the client
 // gets from a handler that is cut short by that, or by a lock that was lost or unreachable.
 //
 // Once any work of the request has begun under a lock, [Error] answers 500 in place of 409 and 503, which
@@ -27,6 +27,8 @@ import (
 // Only a cancelled request's response is buffered. The ResponseWriter has the same methods as under New, and
 // keeps the io.ReaderFrom of the server, so a download can use sendfile. Of the options only [Respond]
 // applies. Track panics as New does.
+//
+// [unfinished responses]: https://github.com/holdfast-go/holdfast/blob/main/middleware/httpguard/rules.md#unfinished-responses
 func Track(locks *guard.Guard, opts ...Option) func(http.Handler) http.Handler {
 	if locks == nil {
 		panic("httpguard: Track: the guard is nil")

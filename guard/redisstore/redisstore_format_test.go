@@ -14,7 +14,7 @@ import (
 
 func TestTheDocumentedFormatIsTrue(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("doc.go")
+	text, err := os.ReadFile("rules.md")
 	require.NoError(t, err)
 	for _, suffix := range []string{" ", ":fence ", ":q ", ":w ", ":x:<owner> "} {
 		assert.Contains(t, string(text), "lock:{order/42}"+suffix)
