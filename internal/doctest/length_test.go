@@ -1,8 +1,10 @@
 package doctest_test
 
 import (
+	"maps"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,4 +41,32 @@ func TestFewPassagesOutsideTablesAreBold(t *testing.T) {
 		}
 	}
 	assert.LessOrEqual(t, len(passages), 30, passages)
+}
+
+// A reader of go doc meets the package comment first, so these packages keep their exact rules on a page beside the code.
+var packagesWithRules = []string{"guard", "guard/job", "guard/redisstore", "middleware/grpcguard", "middleware/httpguard"}
+
+func TestTheMainPackageCommentsAreShortAndNameTheirRules(t *testing.T) {
+	enterRoot(t)
+	sources := readFiles(t, ".go")
+	for _, dir := range packagesWithRules {
+		comment := sources[dir+"/doc.go"]
+		assert.LessOrEqual(t, len(strings.Fields(comment)), 900, "words in the comment of %s", dir)
+		assert.Contains(t, comment, repositoryURL+dir+"/rules.md")
+	}
+}
+
+func TestAllPackageCommentsAndRulesStayShort(t *testing.T) {
+	enterRoot(t)
+	files := readFiles(t, ".go")
+	maps.Copy(files, readPages(t))
+	words := 0
+	for name, text := range files {
+		isPublic := !slices.Contains(strings.Split(name, "/"), "internal")
+		if isPublic && slices.Contains([]string{"doc.go", "rules.md"}, path.Base(name)) {
+			words += len(strings.Fields(text))
+		}
+	}
+	assert.Positive(t, words)
+	assert.LessOrEqual(t, words, 17000, "words in doc.go and rules.md")
 }

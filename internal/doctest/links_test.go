@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+const repositoryURL = "https://github.com/holdfast-go/holdfast/blob/main/"
+
 var (
 	codeBlock   = regexp.MustCompile("(?ms)^ *```([^\n]*)\n(.*?)^ *```$")
 	inlineCode  = regexp.MustCompile("`[^`]*`")
@@ -22,22 +24,29 @@ var (
 
 // readPages returns the text of each Markdown file by its path.
 func readPages(t *testing.T) map[string]string {
-	pages := map[string]string{}
+	pages := readFiles(t, ".md")
+	require.Contains(t, pages, "README.md")
+	return pages
+}
+
+// readFiles returns the text of each file with that extension by its path.
+func readFiles(t *testing.T, extension string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
 	require.NoError(t, fs.WalkDir(os.DirFS("."), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
 		case entry.IsDir() && name != "." && strings.HasPrefix(entry.Name(), "."):
 			return fs.SkipDir
-		case path.Ext(name) != ".md":
+		case path.Ext(name) != extension:
 			return nil
 		}
 		text, err := os.ReadFile(name)
-		pages[name] = string(text)
+		files[name] = string(text)
 		return err
 	}))
-	require.Contains(t, pages, "README.md")
-	return pages
+	return files
 }
 
 // anchors returns the fragments that GitHub makes of a page's headings.
@@ -68,6 +77,24 @@ func TestLinksLeadToFilesAndHeadings(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A comment links to the manual by a whole URL, since pkg.go.dev has no relative links.
+func TestLinksInCommentsLeadToFilesAndHeadings(t *testing.T) {
+	enterRoot(t)
+	pages := readPages(t)
+	linkInComment := regexp.MustCompile(`(?m)^\s*//.*` + regexp.QuoteMeta(repositoryURL) + `(\S+)$`)
+	found := 0
+	for source, text := range readFiles(t, ".go") {
+		for _, m := range linkInComment.FindAllStringSubmatch(text, -1) {
+			found++
+			file, anchor, hasAnchor := strings.Cut(m[1], "#")
+			if assert.FileExists(t, file, "%s links to %s", source, m[1]) && hasAnchor {
+				assert.Contains(t, anchors(pages[file]), anchor, "%s links to %s", source, m[1])
+			}
+		}
+	}
+	assert.NotZero(t, found)
 }
 
 func TestReadmeLinksToEveryPageOfTheManual(t *testing.T) {
