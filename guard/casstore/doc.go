@@ -10,7 +10,7 @@
 //
 //   - Get reads from a replica, as NATS's direct gets and DynamoDB's default reads do.
 //   - The version is a counter that restarts after a deletion, or a hash of the data.
-//   - Delete or List takes two requests for one item.
+//   - Delete compares and deletes in two requests, or List reads a version and its data separately.
 //   - Now returns the client's time. If the server gives only whole seconds, return date.Add(min(max(time.Since(date), 0), time.Second)),
 //     and add 2 s to the [Skew].
 //   - The server keeps a tombstone for each deleted key, as NATS does, and nobody purges those.

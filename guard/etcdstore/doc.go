@@ -8,8 +8,8 @@
 //
 //   - etcd's shortest lease lasts 1.5 election timeouts, rounded up to seconds, so two seconds by default. A dead holder blocks its name
 //     that long even if its TTL is shorter.
-//   - A lock takes two writes, and a read unless the last eight names were free. The first lock also asks for the server's version.
-//     Concurrent writes share a request, which carries the context values of its first caller.
+//   - A lock takes two writes, and a read unless the last eight names were free. The first lock also asks for the server's version. Up to
+//     32 concurrent writes share a request, which carries the context values of its first caller.
 //   - Elections restart etcd's leases, so a Store sweeps expired values in the background. That needs the right to read and write all of
 //     holdfast/, and reports no failure.
 //   - A learner or a member without a leader refuses requests, which go to the next endpoint. etcd's client logs each refusal. A write that

@@ -16,8 +16,8 @@
 //     length.
 //   - If somebody has cleared the managedFields, the time in the record applies until the next write, with a margin of one minute.
 //
-// Tokens, schedules and the expiry of saved values use the local clock. The Date header corrects it to within about a second, or a dry run
-// if the two differ by more than a few seconds.
+// Tokens, schedules and the expiry of saved values use the local clock. The store corrects it by the Date header to within about a second,
+// or by a dry run if the two differ by more than a few seconds.
 //
 // # Errors
 //
@@ -40,8 +40,8 @@
 //
 //   - The Lease has the lock's name, if Kubernetes accepts that and it does not begin with "holdfast.". Otherwise its name is "holdfast."
 //     and the first 40 hex digits of the SHA-256.
-//   - The annotation holdfast-record is JSON with a format number, the full name, holder, highest token, cool-down and values. A release
-//     leaves an unknown format alone.
+//   - The annotation holdfast-record is JSON with a format number, the full name, holder, highest token, cool-down and values. A version of
+//     holdfast that does not know the format leaves it alone.
 //   - The label holdfast-discard is the Unix time from which the Lease may be deleted, or "never" if another program created it.
 //   - holderIdentity is LABEL_holdfast_TOKEN, also during a cool-down, and is empty after a release.
 //   - leaseDurationSeconds is the time left, rounded up, plus one, because client-go can miss a second write within one second.

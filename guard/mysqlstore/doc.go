@@ -4,11 +4,11 @@
 //
 // Each statement commits by itself, so a client that freezes holds no row lock. A free lock costs three statements, and a renewal two. Some
 // new names cost two more, and every 16th starts a sweep of idle rows. The connections may have any time zone, and any character set that
-// extends ASCII. The store limits their lock waits to 4 s.
+// extends ASCII. The store sets their lock_wait_timeout and innodb_lock_wait_timeout to 4 s.
 //
 // Behind a wrapper of the driver, such as otelsql, stored values are sent as arguments, so that they stay out of spans. Add
-// interpolateParams=true then. Otherwise each such write needs a prepared statement and a second round trip, otelsql records a
-// driver.ErrSkip, and Try fails beyond round trips of about 300 ms.
+// interpolateParams=true then. Otherwise each write of a name with a value needs a second round trip, and room in max_prepared_stmt_count.
+// otelsql then records a driver.ErrSkip, and Try fails beyond round trips of about 300 ms.
 //
 // # Connections
 //
@@ -16,9 +16,9 @@
 // can fail a Try or a shorter wait. A login has 12 s whatever its caller's deadline is, and its connection serves the next call. At the
 // server's limit of connections the store shares those that it has.
 //
-// The server blocks a host after 100 broken handshakes in a row (max_connect_errors), from all its programs together. So after an error of
-// crypto/tls or crypto/x509, logins pause for 0.5 s, doubling up to two minutes. Calls that need a connection get that error meanwhile. A
-// store thus breaks off fewer than 50 handshakes an hour.
+// The server blocks a host after 100 broken handshakes in a row (max_connect_errors), from all its programs together. So after a TLS error,
+// logins pause for 0.5 s, doubling up to two minutes. A callback's error counts only if it comes from crypto/tls or crypto/x509. During the
+// pause, calls that need a connection get the TLS error. A store thus breaks off fewer than 50 handshakes an hour.
 //
 // # Failover
 //
@@ -44,9 +44,9 @@
 //     last write if that is longer. Many that are killed together block the name for up to a TTL, 2 s and that margin.
 //   - A process that is killed with a request in the inbox can still take the name, for one TTL.
 //   - A release from far away, such as 250 ms, can use up a nearby waiter's turn, and cost it its position.
-//   - Taking a busy name that is free costs about seven round trips, or more among over 16 processes. A Try or a shorter wait then returns
-//     guard.ErrHeld if a read has shown a holder, or if others race for the name during its pause. Otherwise it returns
-//     guard.ErrUnavailable. So may a wait of under 250 ms behind another call of its Guard.
+//   - A contended name takes about seven round trips even when it is free, or more among over 16 processes. A call with less time returns
+//     guard.ErrHeld if it has seen a holder, or has paused while others raced. Otherwise it returns guard.ErrUnavailable.
+//   - A wait of under 250 ms behind another call of the same Guard may also return guard.ErrUnavailable.
 //   - A waiter that gives up costs two writes, as does a shared lock. If a crowd asks for more than the server can commit, few calls get
 //     the lock.
 //
@@ -55,8 +55,9 @@
 //
 // # Errors
 //
-// The [rule for refused logins] covers a wrong database, password, parameter or right. Without the table, SELECT, INSERT or UPDATE, a new
-// store returns guard.ErrUnsupported. TLS errors of a store that has worked stay an outage.
+// The [rule for refused logins] covers a wrong database, password, parameter or right. With Open, a wrong certificate also fails a new
+// store at once. Without the table, SELECT, INSERT or UPDATE, a new store returns guard.ErrUnsupported. TLS errors of a store that has
+// worked stay an outage.
 //
 // With TLS 1.3 the driver reports a rejected client certificate only as "invalid connection". The store takes that for a TLS error if the
 // DSN's TCP address greets it twice and still closes three logins. With [OpenConnector] or a custom network it cannot check that, so the
@@ -70,10 +71,11 @@
 //   - version is a random text that changes with each write, so it does not repeat after a deletion.
 //   - record is JSON with "format":1, the holders, queue, cool-down, highest token and saved value.
 //   - inbox has lines of JSON: up to 16 requests that have lost a race, or 32 from holders, and the receipts of the last 10 s.
-//   - reserved, priority and departed are unused, but replicas of ae8f80cb need them.
+//   - reserved, priority and departed are unused, but replicas that run version ae8f80cb need them.
 //   - discard is when the row may be deleted, in µs since 1970 in UTC.
 //
-// A release that does not know a record's format lists the name as taken, returns guard.ErrUnsupported for it, and never overwrites it.
+// A version of holdfast that does not know a record's format lists the name as taken, returns guard.ErrUnsupported for it, and never
+// overwrites it.
 //
 // [manual]: https://github.com/holdfast-go/holdfast/blob/main/docs/stores/mysql.md
 // [rule for refused logins]: https://github.com/holdfast-go/holdfast/blob/main/guard/rules.md#a-refused-login-or-right

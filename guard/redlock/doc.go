@@ -10,12 +10,12 @@
 //
 // Concurrent calls of Try can split the remaining nodes. The first node in the list then decides, which can take over ten round trips. If
 // these last 50 ms or longer, all calls may run out of time, above all just after the failure. A lease that a crash has left on a minority
-// can delay a call for its first 250 ms, or eight round trips.
+// can delay calls during its own first 250 ms, or eight round trips.
 //
 // # A distant node
 //
 // A call returns while slower nodes are still being asked. So on each node, a request waits for this process's earlier ones for its name,
-// for up to four round trips or 50 ms. These limits remain:
+// for up to four round trips, or 50 ms if that is longer. These limits remain:
 //
 //   - A slower release can be overtaken, and the node then lacks the next lease until a renewal repairs it. A late release of another
 //     process can give a lost lease the reason [guard.LostTaken].
@@ -44,11 +44,11 @@
 // # Data that outlives a lease
 //
 // The restart grace protects only leases. Saved values, cool-downs and cached results are written to all nodes, and count once a majority
-// has them. A read copies them to the nodes that lack them and answer within 250 ms of the majority. So a rolling restart without an
-// append-only file loses what nobody reads in between.
+// has them. A read copies them to the nodes that lack them and answer within 250 ms of the majority. Values and cool-downs thus outlast any
+// minority of unreachable nodes. But a rolling restart without an append-only file loses what nobody reads in between.
 //
 //   - A saved value survives while one node that has it answers each read in time. Otherwise a read returns an older value or none.
-//   - A cool-down or a result survives while a majority has it. A restarted node gets it back from the first call after its restart grace.
+//   - A cool-down or a result survives while a majority has it. A restarted Redis gets it back from the first call after its restart grace.
 //   - If only a minority answers with a result, and the name cannot be granted without the unreachable nodes, nobody knows whether the
 //     result is valid. [guard.Remember] then returns [guard.ErrUnavailable] until they are back or the result expires. To accept a second
 //     run instead, run "holdfast unlock" on the node that has the result.

@@ -42,7 +42,8 @@
 //
 //   - clock is empty. A write to it yields the leader's time, and proves that the server is up to date.
 //   - Each lock has a node, named by the first 40 hex digits of its SHA-256. It holds the name of its child, a line break, and JSON with a
-//     format number, the full name, holder, highest token, cool-down and values. A release leaves an unknown format alone.
+//     format number, the full name, holder, highest token, cool-down and values. A version of holdfast that does not know the format leaves
+//     it alone.
 //   - That child is empty and has a random name. Each write checks it in the same transaction, so an old version fails even after the node
 //     was created again. Every 1,024th write replaces it, since ZooKeeper's versions wrap around.
 //

@@ -23,9 +23,10 @@
 // "lost" instead, and the error is returned for the logger. New and Idempotent do the same if an error follows a successful response,
 // unless a stream has begun. Report such a late failure as an error, because echo hides a second status, except that of c.JSON in echo 4.
 //
-// The 413 for a body that exceeds a BodyLimit while the middlewares read it is their own answer, and bypasses the HTTPErrorHandler. Let
-// that handler return early for a committed response, as echo's default does. Otherwise it logs twice. It can also add a second body if a
-// wrapper outside Gzip, or in echo 4 any wrapper, restores its writer.
+// The middlewares' own answers bypass the HTTPErrorHandler. That includes the 413 for a body that exceeds a BodyLimit while they read it.
+//
+// Let your HTTPErrorHandler return early for a committed response, as echo's default does. Otherwise it logs twice. It can also add a
+// second body if a wrapper outside Gzip, or in echo 4 any wrapper, restores its writer.
 //
 // # Differences
 //
@@ -37,8 +38,7 @@
 //   - If a handler answers twice behind a Gzip with MinLength, the first status counts.
 //   - With AutoHandleHEAD and a wrapper outside Track, the logger shows the size 0 for HEAD.
 //   - What a handler writes to the writer under its Response passes through outer hooks and wrappers.
-//   - Before 5.4.7, echo takes a 1xx, such as one that Proxy forwards, for the final status. The client gets 200, but repeats under
-//     Idempotent get 500.
+//   - echo 4 takes a 1xx, such as one that Proxy forwards, for the final status. The client gets 200, but repeats under Idempotent get 500.
 //
 // [rules]: https://github.com/holdfast-go/holdfast/blob/main/middleware/httpguard/rules.md
 // [manual]: https://github.com/holdfast-go/holdfast/blob/main/docs/echo.md

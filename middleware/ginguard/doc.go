@@ -2,8 +2,8 @@
 //
 //	router.POST("/orders/:id/pay", ginguard.New(locks.Class("order"), httpguard.Int("id")), pay)
 //
-// Pass c.Request.Context() to the work. c itself has the lock only if the engine has ContextWithFallback. The middlewares take the keys and
-// options of [httpguard], and follow its [rules]. The [manual] has a whole service.
+// Pass c.Request.Context() to the work. c itself is cancelled and has the fencing token only if the engine has ContextWithFallback. The
+// middlewares take the keys and options of [httpguard], and follow its [rules]. The [manual] has a whole service.
 //
 // # Order of middlewares
 //
@@ -11,8 +11,10 @@
 // authentication, [Idempotent], [New] or [JSON], and a database transaction.
 //
 // If you use gin-contrib/timeout, put it between Track and New. When it fires, it has a data race with these middlewares, which change the
-// gin.Context. A middleware that answers 504 for a cancelled handler belongs after New. Otherwise the client gets httpguard's 500 or 499,
-// even after c.Error or a successful c.Status, and what outer middlewares write is dropped.
+// gin.Context.
+//
+// If a cancelled handler writes nothing, the client gets 500 or 499, even after c.Error or a successful c.Status. Outer middlewares cannot
+// change that, so put one that answers 504 after New.
 //
 // # Differences
 //

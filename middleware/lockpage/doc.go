@@ -36,11 +36,12 @@
 // not call Lead shows them as waiters.
 //
 // The table of jobs has 50 rows, the unhealthy ones first, and the search finds the rest. A job that runs again after a failure still needs
-// attention. If its error was cut, the page names the process that has the whole text.
+// attention. If its error exceeds 256 bytes, the page names the process that has the whole text. A run of guard.OncePer shows as dead after
+// one TTL without a report. Without Store, only its failures in this process show.
 //
 // # Updates
 //
-// The page updates itself every second, unless its tab is hidden. A notice says when that is not so:
+// The page updates itself every second, unless its tab is hidden. A notice appears in these cases:
 //
 //   - You have paused it, no update has come for 8 s, or a deploy needs a reload.
 //   - The pointer, the focus or a selection is in a list. Its rows then keep their places, and one that has left is in italics. Selected
@@ -61,6 +62,6 @@
 //
 // The commands are quoted for bash, dash, zsh and fish. They have the store's address only for a Redis without credentials, TLS, Sentinel
 // or a Unix socket. Otherwise set HOLDFAST_STORE. On PostgreSQL unlocking is offered as SQL, unless the name has a backslash or an
-// invisible character. There are none for memstore, zkstore, a custom store, an etcd client with a namespace, or a Redlock whose nodes
-// differ in kind or prefix.
+// invisible character. There are no commands for memstore, zkstore, a custom store, an etcd client with a namespace, or a Redlock whose
+// nodes differ in kind or prefix.
 package lockpage
