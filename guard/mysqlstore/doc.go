@@ -17,8 +17,8 @@
 // server's limit of connections the store shares those that it has.
 //
 // The server blocks a host after 100 broken handshakes in a row (max_connect_errors), from all its programs together. So after a TLS error,
-// logins pause for 0.5 s, doubling up to two minutes. A callback's error counts only if it comes from crypto/tls or crypto/x509. During the
-// pause, calls that need a connection get the TLS error. A store thus breaks off fewer than 50 handshakes an hour.
+// logins pause for 0.5 s, doubling up to two minutes. The error of a callback in a tls.Config counts only if it comes from crypto/tls or
+// crypto/x509. During the pause, calls that need a connection get the TLS error. A store thus breaks off fewer than 50 handshakes an hour.
 //
 // # Failover
 //

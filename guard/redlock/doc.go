@@ -44,8 +44,9 @@
 // # Data that outlives a lease
 //
 // The restart grace protects only leases. Saved values, cool-downs and cached results are written to all nodes, and count once a majority
-// has them. A read copies them to the nodes that lack them and answer within 250 ms of the majority. Values and cool-downs thus outlast any
-// minority of unreachable nodes. But a rolling restart without an append-only file loses what nobody reads in between.
+// has them. A read copies them to the nodes that lack them and answer within 250 ms of the majority. Without data loss, values and
+// cool-downs outlast any minority of unreachable nodes. But a rolling restart without an append-only file loses what nobody reads in
+// between.
 //
 //   - A saved value survives while one node that has it answers each read in time. Otherwise a read returns an older value or none.
 //   - A cool-down or a result survives while a majority has it. A restarted Redis gets it back from the first call after its restart grace.
