@@ -21,85 +21,91 @@ func (s *Store) Acquire(ctx context.Context, r guard.Request) (guard.Lease, erro
 	}
 	s.pinTrace(&r)
 	began := time.Now()
-	l, err := s.acquireIfFit(ctx, r)
+	l := guard.Lease{Request: r} // The steps below fill it in, since a copy in each of their frames is slow with many callers.
+	err := s.acquireIfFit(ctx, &l)
+	if err == nil {
+		return l, nil
+	}
 	if errors.Is(err, unverifiedError{}) && time.Since(began) > r.TTL { // More time would not have helped.
 		err = fmt.Errorf("%w; it was also later than the TTL of %v allows", err, r.TTL)
 	}
-	if err != nil && s.late.Has(r.Owner) {
+	if s.late.Has(r.Owner) {
 		err = storekit.MaybeGranted(err)
 	}
-	return l, err
+	return guard.Lease{}, err
 }
 
 // acquireIfFit does not send the request to a server that is known to be unfit. Otherwise it judges the server after the
 // grant, which may have come from a new one.
-func (s *Store) acquireIfFit(ctx context.Context, r guard.Request) (guard.Lease, error) {
-	if err := s.checkBeforeGrant(ctx, &r); err != nil {
-		return guard.Lease{}, storekit.NeverSent(err)
+func (s *Store) acquireIfFit(ctx context.Context, l *guard.Lease) error {
+	r := &l.Request
+	if err := s.checkBeforeGrant(ctx, r); err != nil {
+		return storekit.NeverSent(err)
 	}
-	l, err := s.acquireOrKeep(ctx, r)
+	err := s.acquireOrKeep(ctx, l)
 	if errors.Is(err, guard.ErrHeld) {
 		s.noteAnswer(ctx, r.Name)
 	}
 	if err != nil {
-		return guard.Lease{}, err
+		return err
 	}
-	if err := s.checkAfterGrant(ctx, &r, l.Since); err != nil {
-		s.remember(&r, result{unknown: true}) // The Guard has to repeat the request or release the grant.
+	if err := s.checkAfterGrant(ctx, r, l.Since); err != nil {
+		s.remember(r, result{unknown: true}) // The Guard has to repeat the request or release the grant.
 		s.wakes.drop(ring + r.Owner)
-		return guard.Lease{}, err
+		return err
 	}
-	return l, nil
+	return nil
 }
 
-func (s *Store) acquireOrKeep(ctx context.Context, r guard.Request) (guard.Lease, error) {
-	if r.Keep && r.Places == 0 && !s.late.Has(r.Owner) { // else the lease may be there already, without the channel
-		if sub := s.wakes.subscribe(r.Name); sub != nil && s.wakes.hears(sub) {
-			return s.acquireToKeep(ctx, r, sub)
+func (s *Store) acquireOrKeep(ctx context.Context, l *guard.Lease) error {
+	if l.Keep && l.Places == 0 && !s.late.Has(l.Owner) { // else the lease may be there already, without the channel
+		if sub := s.wakes.subscribe(l.Name); sub != nil && s.wakes.hears(sub) {
+			return s.acquireToKeep(ctx, l, sub)
 		}
 	}
-	return s.acquire(ctx, r)
+	return s.acquire(ctx, l)
 }
 
 // acquireToKeep acquires a lease whose holder hears of it when others want the name. The
 // lease names the channel, behind the trace; who is refused rings there.
-func (s *Store) acquireToKeep(ctx context.Context, r guard.Request, sub *subscription) (guard.Lease, error) {
-	trace, ttl := r.Trace, r.TTL
-	r.Trace, r.TTL = r.Trace+ring+sub.name, min(r.TTL, guard.KeptTTL)
-	w := s.wakes.expect(ring+r.Owner, sub, nil)
-	l, err := s.acquire(ctx, r)
-	if err != nil {
-		s.wakes.drop(ring + r.Owner)
-		return guard.Lease{}, err
+func (s *Store) acquireToKeep(ctx context.Context, l *guard.Lease, sub *subscription) error {
+	trace, ttl := l.Trace, l.TTL
+	l.Trace, l.TTL = l.Trace+ring+sub.name, min(l.TTL, guard.KeptTTL)
+	w := s.wakes.expect(ring+l.Owner, sub, nil)
+	if err := s.acquire(ctx, l); err != nil {
+		s.wakes.drop(ring + l.Owner)
+		return err
 	}
-	s.wakes.forgetAfter(r.Owner, ttl)
+	s.wakes.forgetAfter(l.Owner, ttl)
 	l.Trace, l.TTL, l.Wanted = trace, ttl, w.wake
-	return l, nil
+	return nil
 }
 
-func (s *Store) acquire(ctx context.Context, r guard.Request) (guard.Lease, error) {
-	if grace := s.graceSeconds(r); grace > 0 {
-		return s.acquireAfterGrace(ctx, r, grace)
+func (s *Store) acquire(ctx context.Context, l *guard.Lease) error {
+	if grace := s.graceSeconds(&l.Request); grace > 0 {
+		return s.acquireAfterGrace(ctx, l, grace)
 	}
-	return s.take(ctx, r, 0)
+	return s.take(ctx, l, 0)
 }
 
 // take asks for a lease, which the scripts grant only if the server has been up for grace seconds.
-func (s *Store) take(ctx context.Context, r guard.Request, grace int64) (guard.Lease, error) {
+func (s *Store) take(ctx context.Context, l *guard.Lease, grace int64) error {
+	r := &l.Request
 	w := s.wakes.find(r.Owner)
-	if w == nil && s.expectsPlainGrant(&r) {
-		res, err := s.call(ctx, &s.access.acquire, r.Name, s.acquireRequest(r, grace))
-		s.remember(&r, res)
+	if w == nil && s.expectsPlainGrant(r) {
+		res, err := s.call(ctx, &s.access.acquire, r.Name, s.acquireRequest(*r, grace))
+		s.remember(r, res)
 		if err != nil && (r.Queue || !isOutOfMemory(err)) { // else the name may be held, which takes none to find out
-			s.undoHalfDone(ctx, r, res, err)
-			return guard.Lease{}, err
+			s.undoHalfDone(ctx, *r, res, err)
+			return err
 		}
 		if err == nil && res.answer.kind == 'G' {
-			return lease(r, res), nil
+			completeLease(l, &res)
+			return nil
 		}
 		s.hot.Put(r.Name, struct{}{}, liveness) // the next call goes the right way at once
 	}
-	return s.enter(ctx, r, w, grace)
+	return s.enter(ctx, l, w, grace)
 }
 
 // expectsPlainGrant reports whether acquire.lua is likely to decide r. That script can only grant a free, exclusive lock to
@@ -162,16 +168,17 @@ func (s *Store) check(ctx context.Context, r *guard.Request) error {
 }
 
 // enter asks by the full rule.
-func (s *Store) enter(ctx context.Context, r guard.Request, w *waiter, grace int64) (guard.Lease, error) {
-	in := s.wakes.entryFor(ctx, r, w)
-	res, err := s.call(ctx, s.access.entering(r), r.Name, s.acquireOrQueueRequest(r, in, grace))
-	s.remember(&r, res)
+func (s *Store) enter(ctx context.Context, l *guard.Lease, w *waiter, grace int64) error {
+	r := &l.Request
+	in := s.wakes.entryFor(ctx, *r, w)
+	res, err := s.call(ctx, s.access.entering(*r), r.Name, s.acquireOrQueueRequest(*r, in, grace))
+	s.remember(r, res)
 	if err != nil {
-		s.undoHalfDone(ctx, r, res, err)
+		s.undoHalfDone(ctx, *r, res, err)
 		if !res.unknown {
 			s.wakes.drop(r.Owner) // it has no place, and nobody will release it
 		}
-		return guard.Lease{}, err
+		return err
 	}
 	a := res.answer
 	if a.kind == 'H' {
@@ -183,7 +190,7 @@ func (s *Store) enter(ctx context.Context, r guard.Request, w *waiter, grace int
 				held.RetryIn += rand.N(spread)
 			}
 		}
-		return guard.Lease{}, held
+		return held
 	}
 	s.wakes.drop(r.Owner)
 	switch a.kind {
@@ -191,27 +198,26 @@ func (s *Store) enter(ctx context.Context, r guard.Request, w *waiter, grace int
 		if a.waiting {
 			s.hot.Put(r.Name, struct{}{}, liveness)
 		}
-		return lease(r, res), nil
+		completeLease(l, &res)
+		return nil
 	case 'V':
-		return guard.Lease{}, &guard.HeldError{Name: r.Name, Rests: true, RetryIn: max(0, a.pttl), Value: a.value}
+		return &guard.HeldError{Name: r.Name, Rests: true, RetryIn: max(0, a.pttl), Value: a.value}
 	case 'T':
-		return guard.Lease{}, &guard.LostError{Name: r.Name, Reason: guard.LostGone}
+		return &guard.LostError{Name: r.Name, Reason: guard.LostGone}
 	case 'R':
-		return guard.Lease{}, fmt.Errorf("%w: floor %d is more than 1h ahead of the server's time", guard.ErrInvalid, r.Floor)
+		return fmt.Errorf("%w: floor %d is more than 1h ahead of the server's time", guard.ErrInvalid, r.Floor)
 	case 'U':
-		return guard.Lease{}, unavailable(r.Name, &graceError{time.Duration(a.seconds) * time.Second}, false)
+		return unavailable(r.Name, &graceError{time.Duration(a.seconds) * time.Second}, false)
 	case 'I':
-		return guard.Lease{}, storekit.NeverSent(unavailable(r.Name, errNoInfo, true))
+		return storekit.NeverSent(unavailable(r.Name, errNoInfo, true))
 	}
-	return guard.Lease{}, fmt.Errorf("redisstore: answer %q to enter", a.kind)
+	return fmt.Errorf("redisstore: answer %q to enter", a.kind)
 }
 
-// lease is what a script granted.
-func lease(r guard.Request, res result) guard.Lease {
-	return guard.Lease{
-		Request: r, Token: res.answer.token, Since: res.sent, Until: guard.Until(res.sent, r.TTL),
-		Waiters: res.answer.waiting, Time: timeOf(res.answer.time), Mark: res.answer.mark,
-	}
+// completeLease adds what a script has granted to the request in l.
+func completeLease(l *guard.Lease, res *result) {
+	l.Token, l.Since, l.Until = res.answer.token, res.sent, guard.Until(res.sent, l.TTL)
+	l.Waiters, l.Time, l.Mark = res.answer.waiting, timeOf(res.answer.time), res.answer.mark
 }
 
 func timeOf(micros fence.Token) time.Time { return time.UnixMicro(int64(micros)) }

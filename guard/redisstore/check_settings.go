@@ -35,7 +35,7 @@ func (e *engine) settings(ctx context.Context, rdb redis.UniversalClient, node s
 	default:
 		found = append(found, e.replication(node, connected))
 	}
-	if grace := e.graceSeconds(guard.Request{}); grace > 0 {
+	if grace := e.graceSeconds(&guard.Request{}); grace > 0 {
 		if err := graceLeft(node, info, grace); err != nil {
 			found = append(found, guard.Finding{Topic: "persistence", Text: "the restart grace is not over", Err: err})
 		}

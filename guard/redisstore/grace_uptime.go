@@ -12,27 +12,23 @@ import (
 
 // acquireAfterGrace leaves the restart grace to the scripts if they may run INFO. Otherwise it
 // reads the uptime before the grant, and again after it, since the server may restart in between.
-func (s *Store) acquireAfterGrace(ctx context.Context, r guard.Request, grace int64) (guard.Lease, error) {
+func (s *Store) acquireAfterGrace(ctx context.Context, l *guard.Lease, grace int64) error {
 	if !s.infoOutside.Load() {
-		if l, err := s.take(ctx, r, grace); !errors.Is(err, errNoInfo) {
+		if err := s.take(ctx, l, grace); !errors.Is(err, errNoInfo) {
 			if err == nil {
 				s.access.info.Accepted()
 			}
-			return l, err
+			return err
 		}
 	}
-	if err := s.upFor(ctx, r.Name, grace); err != nil {
-		return guard.Lease{}, storekit.NeverSent(err)
+	if err := s.upFor(ctx, l.Name, grace); err != nil {
+		return storekit.NeverSent(err)
 	}
 	s.infoOutside.Store(true)
-	l, err := s.take(ctx, r, 0)
-	if err == nil {
-		err = s.upFor(ctx, r.Name, grace)
+	if err := s.take(ctx, l, 0); err != nil {
+		return err
 	}
-	if err != nil {
-		return guard.Lease{}, err
-	}
-	return l, nil
+	return s.upFor(ctx, l.Name, grace)
 }
 
 // upFor returns an error unless the server of a name has been up for that many seconds.

@@ -16,29 +16,29 @@ import (
 const followEvery = 50 * time.Millisecond
 
 // callAndConfirm is [engine.call] for a durable request.
-func (e *engine) callAndConfirm(ctx context.Context, op *operation, name string, q *lane.Request) (result, error) {
+func (e *engine) callAndConfirm(ctx context.Context, op *operation, name string, q *lane.Request, r *result) error {
 	before, awaitsReplicas, renewal := e.serverOf(name).known(), q.Replicas > 0, q.Patient
-	r, err := e.exchange(ctx, op, name, q)
+	err := e.exchange(ctx, op, name, q, r)
 	if err != nil {
 		leftDuringWait := awaitsReplicas && r.unknown && ctx.Err() != nil
 		if leftDuringWait { // If all callers have short deadlines, none of them sees the shortfall.
 			e.followShortfall(e.serverOf(name), name)
 		}
-		return r, err
+		return err
 	}
 	if !r.answer.needsReplicas(renewal) {
-		return r, nil
+		return nil
 	}
 	if renewal && !r.wait.FellShort() { // It does not wait for a survey, since a server that has lost the lease says so itself.
 		s := e.serverOf(name)
 		s.noteConfirmation(r.wait)
 		e.surveyIfDue(s, name, r.sent)
-		return r, nil
+		return nil
 	}
-	if err = e.confirm(ctx, name, before, &r); err != nil {
+	if err = e.confirm(ctx, name, before, r); err != nil {
 		r.unknown = true
 	}
-	return r, err
+	return err
 }
 
 // confirm returns nil if the caller can rely on the answer r. before has the facts from before its request.
@@ -66,8 +66,8 @@ func (e *engine) sendBarrier(ctx context.Context, s *server, name string) error 
 	}
 	limited, cancel := beforeWaitLimit(ctx, name)
 	defer cancel()
-	r, err := e.exchange(limited, &e.access.barrier, name, e.barrierRequest(name, before.replicas.awaited))
-	if err != nil {
+	var r result
+	if err := e.exchange(limited, &e.access.barrier, name, e.barrierRequest(name, before.replicas.awaited), &r); err != nil {
 		return storekit.MaybeGranted(err) // It is the error of the request before the barrier, which was carried out.
 	}
 	if r.wait.FellShort() {

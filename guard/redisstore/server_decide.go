@@ -101,7 +101,7 @@ func (e *engine) unfitFor(f *facts, r *guard.Request) error {
 	if err := e.evictionRisk(&f.report); err != nil {
 		return err
 	}
-	if f.emptied.IsZero() || e.graceSeconds(*r) > 0 { // The restart grace covers more.
+	if f.emptied.IsZero() || e.graceSeconds(r) > 0 { // The restart grace covers more.
 		return nil
 	}
 	// The length of a forgotten lease is unknown. Those of the same name usually have the same TTL.

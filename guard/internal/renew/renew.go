@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfast-go/holdfast/internal/jitter"
+	"github.com/holdfast-go/holdfast/internal/stack"
 )
 
 const (
@@ -182,8 +183,9 @@ func (l *Lease) nextRenewal() time.Time {
 
 var errExited = errors.New("guard: the renewal called runtime.Goexit")
 
-// renew sends one renewal.
+// renew sends one renewal, on a goroutine of its own.
 func (l *Lease) renew(ctx context.Context, q *request) {
+	stack.GrowTo8KiB()
 	t, over, err := Term{}, false, errExited
 	defer func() { l.answered(q, t, over, err) }()
 	t, over, err = l.holder.Renew(ctx)

@@ -18,7 +18,7 @@ const (
 	gRPC      = " google.golang.org/grpc google.golang.org/genproto/googleapis/rpc google.golang.org/protobuf"
 	etcd      = " go.etcd.io/etcd/api/v3 go.etcd.io/etcd/client/v3 google.golang.org/grpc"
 	system    = " golang.org/x/sys"
-	shipped   = " internal/command/... internal/advice internal/kubeclient internal/runs internal/timers"
+	shipped   = " internal/command/... internal/advice internal/kubeclient internal/runs internal/stack internal/timers"
 )
 
 // The first row that fits counts. Packages of rows may be missing, but no package
@@ -31,7 +31,7 @@ var table = []row{
 	{"retry", "internal/jitter internal/backoffmark internal/timers" + backoff, "one set of schedules, from outside"},
 
 	{"guard", "guard/internal/... internal/advice internal/backoffmark internal/grants internal/runs internal/scope internal/spelling fence retry internal/untraced internal/optional internal/timers" + system, "closures know stores through Store alone; no client, no telemetry, no transport"},
-	{"guard/internal/renew", "internal/jitter internal/untraced internal/timers" + system, "it knows no store and no line"},
+	{"guard/internal/renew", "internal/jitter internal/untraced internal/stack internal/timers" + system, "it knows no store and no line"},
 	{"guard/internal/health", "", "it judges times and knows no store"},
 	{"guard/internal/collapse", "", "it judges times and knows no queue"},
 	{"guard/internal/undo", "guard/internal/health internal/untraced internal/timers", "it repeats functions and knows no store"},
@@ -39,6 +39,7 @@ var table = []row{
 	{"internal/runs", "fence", "a stored format that guard writes and the tools read"},
 	{"internal/backoffmark", backoff, "it knows the mark of backoff v5 without importing that"},
 	{"internal/jitter", "", "it only draws random durations"},
+	{"internal/stack", "", "it only sizes stacks"},
 	{"internal/timers", "", "it only starts timers"},
 	{"internal/luatext", "", "it only removes the comments of scripts"},
 	{"internal/scope", "", "it only defines contexts, their keys, and errors to match"},
@@ -68,10 +69,10 @@ var table = []row{
 	{"guard/kubestore", "guard guard/casstore guard/internal/probe internal/kubeclient guard/internal/storekit internal/untraced internal/optional internal/timers", "net/http is the interface to client-go"},
 	{"internal/kubeclient", "", "kubestore and the command share it"},
 	{"guard/job", "internal/advice guard fence retry internal/runs github.com/robfig/cron/v3 internal/scope internal/untraced internal/timers", "a verb needs only the exported API of guard; the stored format is shared with OncePer"},
-	{"guard/redlock", "internal/advice guard guard/internal/keyspace guard/internal/probe guard/internal/mirror guard/internal/ticket fence internal/runs guard/internal/storekit internal/untraced internal/optional internal/timers", "one store made of several"},
+	{"guard/redlock", "internal/advice internal/stack guard guard/internal/keyspace guard/internal/probe guard/internal/mirror guard/internal/ticket fence internal/runs guard/internal/storekit internal/untraced internal/optional internal/timers", "one store made of several"},
 	{"guard/memstore", "guard guard/internal/waiters guard/internal/recheck guard/internal/record guard/internal/probe guard/internal/mirror fence retry guard/internal/storekit internal/optional internal/timers" + system, "tests of users run with it and should build fast"},
 	{"guard/redisstore", "internal/advice guard/internal/keyspace guard/internal/probe guard/internal/mirror guard/internal/ticket guard/internal/overlap guard/internal/waiters guard/internal/waitlimit guard fence guard/redisstore/internal/lane internal/luatext internal/runs guard/internal/storekit internal/untraced internal/optional internal/timers" + goRedis, ""},
-	{"guard/redisstore/internal/lane", "guard/internal/storekit internal/untraced internal/timers" + goRedis + goRedis + "/maintnotifications", ""},
+	{"guard/redisstore/internal/lane", "guard/internal/storekit internal/untraced internal/stack internal/timers" + goRedis + goRedis + "/maintnotifications", ""},
 	{"guard/pgstore", "internal/pgdsn internal/advice guard guard/internal/probe fence internal/runs guard/internal/storekit guard/internal/safesql internal/untraced internal/optional internal/timers", "database/sql is the interface to every driver"},
 	{"guard/etcdstore", "guard fence guard/etcdstore/internal/leader guard/internal/probe guard/internal/storekit internal/runs internal/untraced" + etcd, "a release freezes the internal names that it uses"},
 	{"guard/etcdstore/cmd/holdfast", "guard guard/etcdstore guard/etcdstore/internal/leader internal/command/app internal/command/stores go.uber.org/zap" + etcd, "see etcdstore"},
