@@ -2,6 +2,7 @@ package guard_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -94,6 +95,24 @@ func TestTheWorksContextMayBeUsedFirstByManyAtOnce(t *testing.T) {
 		all.Wait()
 		assert.ErrorIs(t, context.Cause(ctx), context.Canceled)
 	}
+}
+
+func TestAReleaseHasTheValuesOfItsCallerButNotItsCause(t *testing.T) {
+	store := newFaults()
+	var releasing context.Context
+	store.release = func(ctx context.Context, _ guard.Lease) error {
+		releasing = ctx
+		return nil
+	}
+	caller, leave := context.WithCancelCause(context.WithValue(t.Context(), valueKey{}, 7))
+	require.NoError(t, guard.Do(caller, newGuard(t, store).Name("a"), nothing))
+	leave(errors.New("the caller has left"))
+
+	assert.Equal(t, 7, releasing.Value(valueKey{}))
+	assert.Equal(t, context.Canceled, context.Cause(releasing))
+	type absentKey struct{}
+	lookUp := func() { _, _ = releasing.Value(valueKey{}), releasing.Value(absentKey{}) }
+	assert.Zero(t, testing.AllocsPerRun(100, lookUp), "go-redis looks up a value for each command")
 }
 
 func TestTokensRiseAndTravelInTheContext(t *testing.T) {

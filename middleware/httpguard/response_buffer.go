@@ -235,8 +235,11 @@ func (b *buffer) sendHeld(keep int) error {
 // the caller writes next.
 func (b *buffer) sendStatus(following int) (later http.Header) {
 	b.noteSent()
-	later = maps.Clone(b.original.Header())
-	replaceHeader(b.original.Header(), b.header)
+	later = b.header
+	if header := b.original.Header(); !maps.EqualFunc(header, b.header, slices.Equal) {
+		later = maps.Clone(header)
+		replaceHeader(header, b.header)
+	}
 	beginsWithWrite := b.openedBy == byWrite && following > 0
 	if beginsWithWrite && mustOmitStatus(b.original) {
 		b.listener.announceOmittedStatus()

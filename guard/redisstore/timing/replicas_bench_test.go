@@ -16,10 +16,11 @@ import (
 	"github.com/holdfast-go/holdfast/internal/testenv/redistest"
 )
 
-// BenchmarkReplicas fails unless 64 names reach half the rate of Replicas(0), both with Replicas(1) and without options.
-// The sides take turns on one primary with a replica, and the figures are medians:
+// BenchmarkReplicas compares the rate of a store that waits for a replica with that of Replicas(0), for one caller and for 64.
+// It fails unless 64 reach half of that rate, both with Replicas(1) and without options. The sides take turns on one primary
+// with a replica, and a ratio is the median of those within one turn:
 //
-//	go test ./guard/redisstore/timing -run '^$' -bench Replicas -benchtime 5x
+//	go test ./guard/redisstore/timing -run '^$' -bench Replicas -benchtime 15x
 func BenchmarkReplicas(b *testing.B) {
 	primary := redistest.Start(b)
 	redistest.Replica(b, primary)
@@ -29,34 +30,40 @@ func BenchmarkReplicas(b *testing.B) {
 		g, err := guard.New(store)
 		require.NoError(b, err)
 		primary.ResetStats()
-		callRate(b, g) // The first calls open connections and load scripts.
+		callRate(b, g, 64) // The first calls open connections and load scripts.
 		require.Equal(b, waits, primary.CommandStats()["wait"] > 0)
 		return g
 	}
 	plain, confirmed, byDefault := open(false, redisstore.Replicas(0)), open(true, redisstore.Replicas(1)), open(true)
 
-	var without, with, found []float64
-	for b.Loop() {
-		without, with = append(without, callRate(b, plain)), append(with, callRate(b, confirmed))
-		found = append(found, callRate(b, byDefault))
+	for _, load := range []struct {
+		callers    int
+		leastRatio float64
+	}{{callers: 1}, {callers: 64, leastRatio: 0.5}} {
+		b.Run("callers="+strconv.Itoa(load.callers), func(b *testing.B) {
+			var rates, withOption, withoutOptions []float64
+			for b.Loop() {
+				rate := callRate(b, plain, load.callers)
+				rates = append(rates, rate)
+				withOption = append(withOption, callRate(b, confirmed, load.callers)/rate)
+				withoutOptions = append(withoutOptions, callRate(b, byDefault, load.callers)/rate)
+			}
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(medianOf(rates), "plain-calls/s")
+			b.ReportMetric(medianOf(withOption), "ratio")
+			b.ReportMetric(medianOf(withoutOptions), "default-ratio")
+			assert.GreaterOrEqual(b, medianOf(withOption), load.leastRatio, "with Replicas(1): %.2f", withOption)
+			assert.GreaterOrEqual(b, medianOf(withoutOptions), load.leastRatio, "without options: %.2f", withoutOptions)
+		})
 	}
-	defaultRatio := medianOf(found) / medianOf(without)
-	b.ReportMetric(defaultRatio, "default-ratio")
-	assert.GreaterOrEqual(b, defaultRatio, 0.5, "calls/s without options: %.0f, without waiting: %.0f", found, without)
-	ratio := medianOf(with) / medianOf(without)
-	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(medianOf(without), "plain-calls/s")
-	b.ReportMetric(medianOf(with), "replicas-calls/s")
-	b.ReportMetric(ratio, "ratio")
-	assert.GreaterOrEqual(b, ratio, 0.5, "calls/s with the option: %.0f, without: %.0f", with, without)
 }
 
-// callRate returns the calls per second of 64 goroutines with a name each.
-func callRate(b *testing.B, g *guard.Guard) float64 {
+// callRate returns the calls per second of so many goroutines with a name each.
+func callRate(b *testing.B, g *guard.Guard, goroutines int) float64 {
 	var calls atomic.Int64
 	var callers sync.WaitGroup
 	start := time.Now()
-	for i := range 64 {
+	for i := range goroutines {
 		callers.Go(func() {
 			n := g.Name(strconv.Itoa(i)).Wait(time.Minute)
 			for time.Since(start) < time.Second {
