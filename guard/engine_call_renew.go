@@ -61,7 +61,7 @@ func (c *call) Renewed(err error) {
 		return
 	}
 	defer c.observed.reporting.Done()
-	<-c.observed.granted
+	c.observed.granted.Wait()
 	if c.observed.refused {
 		return
 	}

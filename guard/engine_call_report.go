@@ -16,7 +16,7 @@ import (
 
 // observation is the state that a call needs only if it has observers.
 type observation struct {
-	granted   chan struct{}  // It is closed once the grant is reported, or the call is refused.
+	granted   sync.WaitGroup // It is done once the grant is reported, or the call is refused.
 	reporting sync.WaitGroup // It counts the events that other goroutines have to report before the end.
 	inner     chan struct{}  // In a group, it is closed after the end of the next inner call. It may be nil.
 
@@ -30,7 +30,7 @@ type observation struct {
 	reported  bool   // The observers were notified of holder.
 	stale     bool   // A database has refused the token.
 
-	refused bool // The work will not begin. The caller sets this before it closes granted, and others read it afterwards.
+	refused bool // The work will not begin. The caller sets this before granted is done, and others read it afterwards.
 }
 
 // mishaps is the part of an observation that few calls need.
@@ -61,7 +61,8 @@ func (o *observation) mishapsSoFar() mishaps {
 // observe begins the call for the observers.
 func (c *call) observe() {
 	if g := c.guard; g.policy.observers != nil {
-		c.observed = &observation{granted: make(chan struct{})}
+		c.observed = new(observation)
+		c.observed.granted.Add(1)
 		c.ctx = g.policy.observers.begin(c.ctx, c.describe())
 	}
 }
@@ -120,7 +121,7 @@ func (c *call) reportRefused(err error) {
 		return
 	}
 	c.observed.refused = true
-	close(c.observed.granted) // The report of a renewal may be waiting for this.
+	c.observed.granted.Done() // The report of a renewal may be waiting for this.
 	c.observed.reporting.Wait()
 	c.guard.mu.Lock()
 	met := c.observed.mishapsSoFar()
@@ -155,7 +156,7 @@ func (c *call) reportGranted() {
 		return
 	}
 	c.reportWaiting(c.unreportedHolder()) // Its turn may have come before it woke up.
-	defer close(c.observed.granted)
+	defer c.observed.granted.Done()
 	c.report(Event{Kind: Granted, Token: c.token(), Blocker: c.observed.blocker})
 }
 
@@ -198,7 +199,7 @@ func (w *work) ReportUnknown(u scope.UnknownOutcome) {
 // reportLost runs on a goroutine of its own, which [call.lose] has counted in observation.reporting.
 func (c *call) reportLost() {
 	defer c.observed.reporting.Done()
-	<-c.observed.granted
+	c.observed.granted.Wait()
 	c.report(Event{Kind: Lost, Token: c.lost.Token, Err: c.lost})
 }
 
