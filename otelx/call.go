@@ -120,7 +120,8 @@ func (c *call) end(out guard.Outcome) {
 	}
 	c.leaseEnded()
 	if c.span.IsRecording() {
-		c.span.SetAttributes(c.o.outcome(out)...)
+		attrs := c.o.described(make([]attribute.KeyValue, 0, 5), c.about)
+		c.span.SetAttributes(c.o.outcome(attrs, out)...) // Each call of this makes the SDK copy all attributes so far.
 		c.status(c.span, out)
 		c.span.End()
 	}

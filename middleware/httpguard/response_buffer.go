@@ -231,11 +231,10 @@ func (b *buffer) sendHeld(keep int) error {
 }
 
 // sendStatus sends the status with the header as it was when the handler chose that. It returns the header as it
-// has become since, with trailers and with changes that came too late. following is the number of bytes that
-// the caller writes next.
+// has become since, with trailers and with changes that came too late, or nil if it is unchanged. following is the
+// number of bytes that the caller writes next.
 func (b *buffer) sendStatus(following int) (later http.Header) {
 	b.noteSent()
-	later = b.header
 	if header := b.original.Header(); !maps.EqualFunc(header, b.header, slices.Equal) {
 		later = maps.Clone(header)
 		replaceHeader(header, b.header)
@@ -254,6 +253,9 @@ func (b *buffer) sendStatus(following int) (later http.Header) {
 //
 // It has to be called after the first Write, because some writers, such as gin's, send the header only then.
 func (b *buffer) restoreHeader(later http.Header) {
+	if later == nil {
+		return
+	}
 	header := b.original.Header()
 	for name := range b.header {
 		if _, kept := later[name]; !kept {
