@@ -2,6 +2,7 @@ package work
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -34,8 +35,10 @@ func (r *Run) w15(shape Shape, l Load) error {
 		defer s.close()
 		sites = append(sites, s)
 		if shape.RTT > 0 {
-			if trips[s], err = r.roundTrips(c, shape); err != nil {
-				return err
+			if n, err := r.roundTrips(c, shape); err != nil { // One request that hangs must not discard the whole run.
+				r.record("w15", shape, c.Name, cmp.Or(shape.Reps, l.Reps), nil, fmt.Errorf("counting round trips: %w", err))
+			} else {
+				trips[s] = n
 			}
 		}
 		_, _ = s.load(shape.Goroutines, min(shape.dur(l), warmUp)) // A lasting error shows below.
