@@ -120,8 +120,7 @@ func (c *call) end(out guard.Outcome) {
 	}
 	c.leaseEnded()
 	if c.span.IsRecording() {
-		attrs := c.o.described(make([]attribute.KeyValue, 0, 5), c.about)
-		c.span.SetAttributes(c.o.outcome(attrs, out)...) // Each call of this makes the SDK copy all attributes so far.
+		c.span.SetAttributes(c.o.outcome(out)...)
 		c.status(c.span, out)
 		c.span.End()
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 	semconv "go.opentelemetry.io/otel/semconv/v1.40.0"
 	"go.opentelemetry.io/otel/trace"
@@ -128,9 +129,12 @@ func (o *observer) Begin(ctx context.Context, g guard.Call) context.Context {
 	}
 	g.At = time.Now() // a wait span must not begin before its parent
 	c := &call{Context: spanCtx, o: o, about: g, class: class, span: span}
-	if span.IsRecording() && span.SpanContext().IsSampled() && !o.noLink {
-		c.Context = guard.WithTrace(spanCtx, traceparent(spanCtx))
-		return c
+	if span.IsRecording() {
+		span.SetAttributes(o.described(make([]attribute.KeyValue, 0, 2), g)...)
+		if span.SpanContext().IsSampled() && !o.noLink {
+			c.Context = guard.WithTrace(spanCtx, traceparent(spanCtx))
+			return c
+		}
 	}
 	if outer != nil {
 		c.Context = guard.WithTrace(spanCtx, "") // or others would be sent to the span of the lock around it
