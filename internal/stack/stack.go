@@ -5,7 +5,7 @@ package stack
 
 import "runtime"
 
-// GrowTo8KiB makes room for a request through either a store or its client.
+// GrowTo8KiB makes room for a renewal through redisstore, or for a batch through go-redis.
 //
 //go:noinline
 func GrowTo8KiB() {

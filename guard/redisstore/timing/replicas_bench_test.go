@@ -58,7 +58,7 @@ func BenchmarkReplicas(b *testing.B) {
 	}
 }
 
-// callRate returns the calls per second of so many goroutines with a name each.
+// callRate returns the calls per second of the given number of goroutines, each with its own name.
 func callRate(b *testing.B, g *guard.Guard, goroutines int) float64 {
 	var calls atomic.Int64
 	var callers sync.WaitGroup
