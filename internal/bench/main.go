@@ -73,7 +73,7 @@ func parse(args []string) (*config, error) {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	w := f.String("w", "", "workloads, such as w1,w3 (default all)")
 	names := f.String("c", "", "contestants (default all); ratios need the one that a table names after ×, usually floor")
-	f.BoolVar(&c.quick, "quick", false, "fewer shapes and shorter, except in w1, w2, w14 and w15: about 22 minutes")
+	f.BoolVar(&c.quick, "quick", false, "fewer shapes and shorter, except in w1, w2, w14 and w15: about 24 minutes")
 	f.BoolVar(&c.together, "together", true, "servers and clients share all CPUs")
 	apart := f.Bool("apart", false, "servers and clients get half of the CPUs each; overrides -together")
 	f.StringVar(&c.shape, "s", "", "only shapes with this in their name, such as '256 goroutines'")
