@@ -22,12 +22,14 @@ const (
 const warmUp = 100 * ms
 
 // W15 is whole HTTP requests with sampled spans, each for a new name or with a new idempotency key.
-func W15(r *Run, l Load) error { return r.eachLink(l, r.w15) }
+func W15(r *Run, l Load) error {
+	return r.eachLink(l, func(shape Shape, l Load) error { return r.w15(r.of("w15", shape), shape, l) })
+}
 
-func (r *Run) w15(shape Shape, l Load) error {
+func (r *Run) w15(contestants []contest.Contestant, shape Shape, l Load) error {
 	var sites []*site
 	trips := map[*site]float64{}
-	for _, c := range r.of("w15", shape) {
+	for _, c := range contestants {
 		s, err := openSite(c, r.env(shape), shape.Route)
 		if err != nil {
 			return err

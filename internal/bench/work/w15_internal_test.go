@@ -119,6 +119,34 @@ func TestARefusedRequestFailsTheMeasurement(t *testing.T) {
 	}
 }
 
+func TestARouteThatFailsWhileItsRoundTripsAreCountedLeavesTheOthersMeasured(t *testing.T) {
+	redis, err := server.Start(redistest.Binary(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer redis.Close()
+	r := &Run{Servers: []*server.Server{redis}, TTL: time.Minute, Log: t.Logf}
+	failing := contest.Contestant{
+		Name: "failing",
+		Open: func(context.Context, contest.Env) (contest.Session, error) { return &refuser{}, nil },
+	}
+	contestants := []contest.Contestant{failing, contestant(t, "redislock")}
+
+	if err := r.w15(contestants, Shape{Route: LockedRoute, Goroutines: 1, RTT: ms}, Load{Reps: 1, Dur: ms}); err != nil {
+		t.Fatal(err)
+	}
+
+	blamed := slices.ContainsFunc(r.Results, func(result Result) bool {
+		return result.Contestant == failing.Name && strings.HasPrefix(result.Note, "counting round trips")
+	})
+	measured := slices.ContainsFunc(r.Results, func(result Result) bool {
+		return result.Contestant == "redislock" && result.Metrics["round trips"] == 2
+	})
+	if !blamed || !measured {
+		t.Errorf("got %v, want the failure of one contestant and two round trips of the other", r.Results)
+	}
+}
+
 // The comparison is fair only if the peer does the job too.
 func TestBothIdempotentRoutesRunAHandlerOnceAndRefuseAnotherBody(t *testing.T) {
 	for name, reused := range map[string]int{"setnx": http.StatusConflict, "holdfast": http.StatusUnprocessableEntity} {
