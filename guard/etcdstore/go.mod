@@ -6,7 +6,7 @@ replace github.com/holdfast-go/holdfast => ../..
 
 require (
 	// Users get this version, since replace applies only in this repository. "make pin" moves it.
-	github.com/holdfast-go/holdfast v0.0.0-20270110055818-ba6725364dfc
+	github.com/holdfast-go/holdfast v0.0.0-20270110124001-0c226ea46d84
 	github.com/stretchr/testify v1.12.1
 	go.etcd.io/etcd/api/v3 v3.7.5
 	go.etcd.io/etcd/client/v3 v3.7.5

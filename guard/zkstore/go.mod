@@ -10,7 +10,7 @@ require (
 	// release is from 2024. The fork Shopify/zk has later commits, but a connection type of its own.
 	github.com/go-zookeeper/zk v1.0.4
 	// Users get this version, since replace applies only in this repository. "make pin" moves it.
-	github.com/holdfast-go/holdfast v0.0.0-20270110055818-ba6725364dfc
+	github.com/holdfast-go/holdfast v0.0.0-20270110124001-0c226ea46d84
 	github.com/stretchr/testify v1.12.1
 )
 

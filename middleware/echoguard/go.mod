@@ -6,7 +6,7 @@ replace github.com/holdfast-go/holdfast => ../..
 
 require (
 	// Users get this version, since replace applies only in this repository. "make pin" moves it.
-	github.com/holdfast-go/holdfast v0.0.0-20270110055818-ba6725364dfc
+	github.com/holdfast-go/holdfast v0.0.0-20270110124001-0c226ea46d84
 	github.com/labstack/echo/v4 v4.16.6
 	github.com/labstack/echo/v5 v5.5.0
 	github.com/stretchr/testify v1.12.1

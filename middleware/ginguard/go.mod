@@ -9,7 +9,7 @@ require (
 	github.com/gin-contrib/gzip v1.2.12
 	github.com/gin-gonic/gin v1.13.0
 	// Users get this version, since replace applies only in this repository. "make pin" moves it.
-	github.com/holdfast-go/holdfast v0.0.0-20270110055818-ba6725364dfc
+	github.com/holdfast-go/holdfast v0.0.0-20270110124001-0c226ea46d84
 	github.com/stretchr/testify v1.12.1
 )
 
