@@ -22,7 +22,9 @@ type Dials interface {
 func (l *Lanes) Dials(key string) (Dials, error) {
 	switch c := l.rdb.(type) {
 	case *redis.Client:
-		return dialHookOf(c), nil
+		hook := dialHookOf(c)
+		l.single.dials.Store(hook)
+		return hook, nil
 	case *redis.ClusterClient:
 		node, err := c.MasterForKey(untraced.Background, key)
 		if err != nil {
@@ -44,6 +46,7 @@ func ForSubscription(ctx context.Context) context.Context {
 type dialHook struct {
 	install sync.Once
 	dials   atomic.Int64
+	refused atomic.Bool // The last dial, of any kind, has failed without a timeout.
 }
 
 var dialHooks perClient[redis.Client, *dialHook]
@@ -59,6 +62,7 @@ func (h *dialHook) Count() int64 { return h.dials.Load() }
 func (h *dialHook) DialHook(next redis.DialHook) redis.DialHook {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := next(ctx, network, addr)
+		h.refused.Store(isDialError(err) && !IsTimeout(err))
 		if err == nil && ctx.Value(subscriptionKey{}) == nil {
 			h.dials.Add(1)
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/holdfast-go/holdfast/internal/untraced"
 )
 
-// This file keeps the program's commands from holding up those of the store. Blocking ones, such as BLPOP, can occupy a
-// client's pool for ever. Pipelines have a pool of their own, so a single command goes as a pipeline while the other is crowded.
+// This file chooses between the two pools of a client. The program's blocking commands, such as BLPOP, can occupy the main one
+// for ever. Pipelines have a pool of their own, so a single command goes as a pipeline while the other is crowded.
 
 // watchPoolEvery spares most requests the allocations of the pool's statistics.
 const watchPoolEvery = 10 * time.Millisecond
@@ -65,6 +65,29 @@ func isCrowded(server redis.UniversalClient) bool {
 		size = min(size, limit)
 	}
 	return inUse > size/2
+}
+
+// sendPipeline sends the batch of a worker. If the pool for pipelines cannot connect, go-redis repeats all dials in the main
+// pool, so callers would learn of an outage twice as late. While the server is down, the batch therefore uses only the main pool.
+func (l *lane) sendPipeline(ctx context.Context, batch []*Request) {
+	client, isSingle := l.rdb.(*redis.Client)
+	if !isSingle || !l.serverIsDown(client) {
+		l.sendAll(ctx, l.rdb.Pipeline(), batch)
+		return
+	}
+	conn := client.Conn()
+	defer conn.Close()
+	l.sendAll(ctx, conn.Pipeline(), batch)
+}
+
+// serverIsDown reports whether the last dial was refused and neither pool has a connection. A refusal alone proves
+// too little, since open connections go on working through an outage of DNS.
+func (l *lane) serverIsDown(client *redis.Client) bool {
+	if dials := l.dials.Load(); dials == nil || !dials.refused.Load() {
+		return false
+	}
+	stats := client.PoolStats()
+	return stats.TotalConns == 0 && stats.PipelineStats != nil && stats.PipelineStats.TotalConns == 0
 }
 
 // Send calls command with server, or with a pipeline of it if its pool is crowded, and returns the answered command.
