@@ -28,7 +28,7 @@ func (o operator) advisedBy(script string) string {
 // The environment names another store and prefix, which advised commands used to act on.
 func TestAdvisedCommandsReachTheRedisOfTheFlags(t *testing.T) {
 	o := newOperator(t)
-	server := redistest.Start(t, "--maxmemory-policy", "allkeys-lru")
+	server := redistest.Start(t)
 	require.NoError(t, server.Client(t).Do(t.Context(), "ACL", "SETUSER", "app", "on", ">hush", "~*", "&*", "+@all").Err())
 	passwordFile := filepath.Join(t.TempDir(), "it's a file")
 	require.NoError(t, os.WriteFile(passwordFile, []byte("hush"), 0o600))
@@ -41,7 +41,7 @@ func TestAdvisedCommandsReachTheRedisOfTheFlags(t *testing.T) {
 		`--store redis://app:hush@$R/4`,
 	} {
 		follow := func(script string) string {
-			advised := o.advisedBy(script + " 2>&1 | grep -v maxmemory")
+			advised := o.advisedBy(script)
 			assert.NotContains(t, advised, "hush")
 			return o.succeeds(strings.Replace(advised, "PASSWORD", "hush", 1))
 		}
@@ -50,10 +50,8 @@ func TestAdvisedCommandsReachTheRedisOfTheFlags(t *testing.T) {
 		follow(once)
 		assert.Contains(t, o.succeeds(once), "ran")
 		assert.Contains(t, follow("holdfast jobs --check a "+flags), "succeeded on")
+		assert.Regexp(t, `(?m)^a +.*cool`, follow("holdfast show misspelt "+flags))
 		assert.Contains(t, follow("holdfast run "+flags+" -n a -- true"), "Ended the cool-down")
-
-		check, _ := o.try(strings.Replace(o.advisedBy(once), "PASSWORD", "hush", 1))
-		assert.Contains(t, check, "allkeys-lru")
 	}
 }
 
