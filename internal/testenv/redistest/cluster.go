@@ -71,9 +71,11 @@ func ReplicatedCluster(t testing.TB, n int, args ...string) (m Masters, replicas
 		s.await(m[i/n].id(), "CLUSTER", "NODES") // A node counts as known before its handshake is over.
 		s.must("CLUSTER", "REPLICATE", m[i/n].id())
 	}
+	all := slices.Concat(m, replicas)
+	meetAll(all) // Gossip carries no role, and two nodes may not ping each other for longer than joinLimit.
 	for i, r := range replicas {
 		r.await("master_link_status:up", "INFO", "replication")
-		for _, s := range slices.Concat(m, replicas) { // a client may ask any of them who is a primary
+		for _, s := range all { // a client may ask any of them who is a primary
 			s.await(r.id(), "CLUSTER", "REPLICAS", m[i/n].id())
 		}
 	}
@@ -93,6 +95,16 @@ func (k Kind) cluster(t testing.TB, spare int, args []string) (Masters, []*Serve
 		s.must(slots...)
 		s.must("CLUSTER", "SET-CONFIG-EPOCH", strconv.Itoa(i+1)) // refused once it knows another node
 	}
+	meetAll(all)
+	for _, s := range all {
+		s.await("cluster_state:ok", "CLUSTER", "INFO")
+		s.ResetStats()
+	}
+	return m, all[clusterMasters:]
+}
+
+// meetAll lets each node send a message of its own to each other node, and waits until none is known twice.
+func meetAll(all []*Server) {
 	for _, s := range all {
 		for _, other := range all {
 			if other != s {
@@ -102,10 +114,7 @@ func (k Kind) cluster(t testing.TB, spare int, args []string) (Masters, []*Serve
 	}
 	for _, s := range all {
 		s.await(fmt.Sprintf("cluster_known_nodes:%d\r", len(all)), "CLUSTER", "INFO")
-		s.await("cluster_state:ok", "CLUSTER", "INFO")
-		s.ResetStats()
 	}
-	return m, all[clusterMasters:]
 }
 
 // id is what a node of a Cluster calls itself.
