@@ -72,7 +72,8 @@ func ReplicatedCluster(t testing.TB, n int, args ...string) (m Masters, replicas
 		s.must("CLUSTER", "REPLICATE", m[i/n].id())
 	}
 	all := slices.Concat(m, replicas)
-	meetAll(all) // Gossip carries no role, and two nodes may not ping each other for longer than joinLimit.
+	// A node learns of another's role only from that node itself, whose next ping can come later than joinLimit.
+	meetAll(all)
 	for i, r := range replicas {
 		r.await("master_link_status:up", "INFO", "replication")
 		for _, s := range all { // a client may ask any of them who is a primary
@@ -103,7 +104,7 @@ func (k Kind) cluster(t testing.TB, spare int, args []string) (Masters, []*Serve
 	return m, all[clusterMasters:]
 }
 
-// meetAll lets each node send a message of its own to each other node, and waits until none is known twice.
+// meetAll starts a handshake from each node to each other node, and waits until each counts the right number of nodes.
 func meetAll(all []*Server) {
 	for _, s := range all {
 		for _, other := range all {
